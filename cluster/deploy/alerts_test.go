@@ -147,6 +147,7 @@ func (s *scene) fires(at, label, value string) *scene {
 var causeOf = map[string]struct{ metric, labels string }{
 	"restore-unconfirmed":   {"keysteward_restore_open", ""},
 	"member-sealed":         {"keysteward_sealed", ""},
+	"member-kek":            {"keysteward_key_encryption_keys_failing", ""},
 	"member-disk":           {"keysteward_disk_low", ""},
 	"member-starved":        {"keysteward_processor_wait_seconds_total", ""},
 	"member-check":          {"keysteward_ready", `check="leader"`},

@@ -116,7 +116,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       description: Validators would then miss every duty. The leader cannot reach some members. See `keysteward cluster status`.
   - alert: KeystewardSealed
     runbook: nodes-are-sealed
-    covers: [member-sealed]
+    covers: [member-sealed, member-kek]
     expr: keysteward_sealed{ {{- $own -}} } == 1 or keysteward_key_encryption_keys_failing{ {{- $own -}} } > 0
     for: 5m
     labels: {severity: critical}
@@ -355,14 +355,11 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       summary: '{{ "{{ $labels.pod }} cannot check its certificates, tokens or settings for changes" }}'
       description: Its log names the files. See "When something hangs" in docs/operate/operations.md.
   - alert: KeystewardTokenReviewsFail
-    expr: >-
-      sum by (namespace, pod) (rate(keysteward_pod_token_reviews_total{ {{- $own -}} , result="failed"}[2m]))
-      > sum by (namespace, pod) (rate(keysteward_pod_token_reviews_total{ {{- $own -}} , result!="failed"}[2m]))
-    for: 2m
-    labels: {severity: critical}
+    runbook: kubernetes-does-not-review-tokens
+    attention: [token-reviews-fail]
     annotations:
-      summary: '{{ "Kubernetes does not review pod tokens for {{ $labels.pod }}" }}'
-      description: Pods sign only until their tokens expire. See "When something hangs" in docs/operate/operations.md.
+      summary: Kubernetes does not review the tokens of pods
+      description: "Pods sign only until their tokens expire. `keysteward status` names the members, the reason and the time."
   # Former leaders keep their old value, so the newest one counts. 0: there never was a backup.
   - alert: KeystewardBackupLate
     expr: >-
