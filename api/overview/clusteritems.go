@@ -25,7 +25,7 @@ const (
 
 const clusterStatus = "keysteward cluster status"
 
-func (s *snapshot) leaderItems(status node.Status) []item {
+func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) []item {
 	if status.LeaderID != "" {
 		return nil
 	}
@@ -53,7 +53,11 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 	} else {
 		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
 	}
-	s.blameDisks(&it)
+	if len(s.cluster.Members) == 0 {
+		explainEmptyNode(&it, checks())
+	} else {
+		s.blameDisks(&it)
+	}
 	return []item{it}
 }
 

@@ -18,13 +18,26 @@ func hasLostDisk(member, answering string) bool {
 	return name != "" && answering != member && node.NameOf(answering) == name
 }
 
+// notBootstrapped begins the readiness check of a founder as long as no node that it reaches has data.
+const notBootstrapped = "cluster not bootstrapped yet: "
+
+// explainEmptyNode rewrites the item about a missing leader on a node that has no data.
+func explainEmptyNode(it *item, checks []node.Check) {
+	for _, check := range checks {
+		if reason, waits := strings.CutPrefix(check.Detail, notBootstrapped); waits {
+			it.text = withReason("The cluster is not bootstrapped yet", reason)
+			it.action = "Start every node of --peers, each with the same list, and let them reach each other. " +
+				"A new cluster needs all of them, not only a majority. " +
+				`If this cluster is not new, first read "No leader" in docs/runbook.md.`
+			return
+		}
+	}
+	it.text += " This node has no data: it is new, or has lost its disk."
+	it.action += " If a majority of the nodes lost their disks, " + quorumRunbook
+}
+
 // blameDisks rewrites the item about a missing leader if starting nodes or repairing the network cannot help.
 func (s *snapshot) blameDisks(it *item) {
-	if len(s.cluster.Members) == 0 {
-		it.text += " This node has no data: it is new, or has lost its disk."
-		it.action += " If a majority of the nodes lost their disks, " + quorumRunbook
-		return
-	}
 	voters := 0
 	var lost []string
 	for _, m := range s.cluster.Members {

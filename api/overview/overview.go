@@ -134,7 +134,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	next.items = s.due(now, slices.Concat(
-		next.leaderItems(status), next.commitItems(status), next.memberItems(), next.backupItems(), restoreItems(view), disputeItems(view),
+		next.leaderItems(status, s.node.Checks),
+		next.commitItems(status), next.memberItems(), next.backupItems(), restoreItems(view), disputeItems(view),
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
 		next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
