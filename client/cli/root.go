@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"os"
 	"runtime"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -23,6 +25,13 @@ func EnvName(flag string) string { return kit.EnvName(flag) }
 // BindEnv sets every flag that is not on the command line from its environment variable. Empty variables are ignored. Call
 // BindEnv after parsing the flags.
 func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
+
+// WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, with the most similar one of cmd. It logs no values.
+// The variables in known are accepted, and so are those that Kubernetes sets for Services.
+func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...string) {
+	readDirectly := []string{kit.TokenVariable, EnvName(kit.FlagContext), contexts.Variable, clouds.UserTokenVariable, clouds.UserCAVariable}
+	kit.WarnOfUnknownVariables(cmd, log, os.Environ(), append(readDirectly, known...))
+}
 
 // New returns the keysteward command with all client commands. `keysteward version` prints version. The flags of commands
 // that package main adds are also bound to the environment. A command with its own PersistentPreRunE must call BindEnv

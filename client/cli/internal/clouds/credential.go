@@ -98,7 +98,7 @@ func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Clien
 	if token == "" {
 		return f.Open(cmd, a)
 	}
-	ca, _ := a.LookupEnv(userCAVariable)
+	ca, _ := a.LookupEnv(UserCAVariable)
 	f.Token = client.Token(token)
 	f.TokenFile = ""
 	f.Cert = ""

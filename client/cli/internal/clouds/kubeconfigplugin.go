@@ -19,7 +19,7 @@ import (
 // also works on another machine. Arguments are not used, because other users of that machine could read them.
 const (
 	UserTokenVariable = "KEYSTEWARD_USER_TOKEN"
-	userCAVariable    = "KEYSTEWARD_USER_CA"
+	UserCAVariable    = "KEYSTEWARD_USER_CA"
 )
 
 // withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new access token with the role
@@ -39,7 +39,7 @@ func (f *kubeconfigFlags) withPlugin(
 		return f.pluginArguments(o, reference)
 	}}
 	if f.CAFile != "" {
-		plugin.Env[userCAVariable], err = kit.OnlyCertificates(f.CAFile)
+		plugin.Env[UserCAVariable], err = kit.OnlyCertificates(f.CAFile)
 		if err != nil {
 			return err
 		}

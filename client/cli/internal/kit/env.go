@@ -33,10 +33,14 @@ func EnvName(flag string) string {
 	return "KEYSTEWARD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
+func hasVariable(flag *pflag.Flag) bool {
+	return flag.Name != "help" && flag.Name != "version" && flag.Annotations[noVariable] == nil
+}
+
 func BindEnv(cmd *cobra.Command, lookup func(string) (string, bool)) error {
 	var failures []error
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed || flag.Name == "help" || flag.Name == "version" || flag.Annotations[noVariable] != nil {
+		if flag.Changed || !hasVariable(flag) {
 			return
 		}
 		if slices.ContainsFunc(flag.Annotations[renamedTo], cmd.Flags().Changed) {
