@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ type backupOptions struct {
 	to    string
 	keep  int
 	s3    schedule.BucketConfig
+	// opened is set by open.
+	opened schedule.Store
 }
 
 const schemeS3 = "s3"
@@ -54,7 +57,19 @@ func (o *backupOptions) check() error {
 	if o.every == 0 {
 		return nil
 	}
-	_, err := o.store()
+	withoutFiles := *o
+	withoutFiles.s3.CAFile = ""
+	_, err := withoutFiles.store()
+	return err
+}
+
+// open reads the file of --backup-s3-ca-file. It does not connect.
+func (o *backupOptions) open(log *slog.Logger) (err error) {
+	if o.every == 0 {
+		return nil
+	}
+	o.s3.Logger = log
+	o.opened, err = o.store()
 	return err
 }
 
@@ -76,18 +91,13 @@ func (o *backupOptions) store() (schedule.Store, error) {
 	return store, nil
 }
 
-func (o *backupOptions) addSchedule(c *components, program string, registry prometheus.Registerer) error {
+func (o *backupOptions) addSchedule(c *components, program string, registry prometheus.Registerer) (err error) {
 	if o.every == 0 {
 		return nil
 	}
-	o.s3.Logger = c.log
-	store, err := o.store()
-	if err != nil {
-		return err
-	}
 	maker := &create.Creator{KeySource: c.sealer, Node: c.node.ID(), Program: program}
 	c.backups, err = schedule.New(schedule.Config{
-		Store: store, Every: o.every, Keep: o.keep, Create: maker.Prepare, Logger: c.log, Metrics: registry,
+		Store: o.opened, Every: o.every, Keep: o.keep, Create: maker.Prepare, Logger: c.log, Metrics: registry,
 	})
 	if err != nil {
 		return fmt.Errorf("scheduled backups: %w", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/client/cli/flaghelp"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/logqueue"
 )
 
 // AddCommands adds the commands that work on a node itself: "server" and "cluster recover". The version is the program's version.
@@ -33,17 +34,27 @@ again when their files change, and after SIGHUP.
 
 The first node of --peers bootstraps a new cluster once all of them have answered
 that they have no data. A node with data continues from it. A node without data
-joins the existing cluster; /readyz says what it waits for.`,
+joins the existing cluster; /readyz says what it waits for.
+
+Exit code 2 means that the flags or variables themselves are invalid. After any
+other failure, start the node again: a file or an address may only be late.`,
 		Example: "  keysteward server --name n1 --peers n1=127.0.0.1:8300 --data-dir data --seal file:/etc/keysteward/kek",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			queue, err := o.observability.logQueue()
+			if err != nil {
+				return cli.UsageError(err)
+			}
+			defer queue.Flush()
+			// This comes first, because a misspelled variable can be why a required flag is missing.
+			cli.WarnOfUnknownVariables(cmd, queue.Logger(), failpoint.Variable)
 			if err := o.learnNetwork(cmd.Context()); err != nil {
 				return err
 			}
 			if err := o.check(); err != nil {
 				return cli.UsageError(err)
 			}
-			return serve(cmd.Context(), &o)
+			return serve(cmd.Context(), &o, queue)
 		},
 	}
 	o.bind(cmd.Flags())
@@ -77,12 +88,8 @@ func printUsage(cmd *cobra.Command) error {
 	return err
 }
 
-func serve(ctx context.Context, o *options) error {
-	queue, err := o.observability.logQueue()
-	if err != nil {
-		return cli.UsageError(err)
-	}
-	defer queue.Flush()
+// serve returns no usage errors: whatever it opens can be late after a reboot, so another start may succeed.
+func serve(ctx context.Context, o *options, queue *logqueue.Queue) error {
 	c, err := o.assemble(ctx, queue)
 	if err != nil {
 		return err

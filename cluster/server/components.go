@@ -22,7 +22,6 @@ import (
 	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/cluster/membership"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
@@ -118,18 +117,21 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
 	c.founders, err = o.listen.founders(o.node.name)
 	if err != nil {
-		return nil, cli.UsageError(err)
+		return nil, err
 	}
 	c.sealer, err = o.openSeal(log)
 	if err != nil {
-		return nil, cli.UsageError(err)
+		return nil, err
 	}
 	if err := o.openServices(log); err != nil {
-		return nil, cli.UsageError(err)
+		return nil, err
 	}
 	deposits, err := o.deposits.config(o.beaconAPI != "")
 	if err != nil {
-		return nil, cli.UsageError(err)
+		return nil, err
+	}
+	if err := o.backup.open(log); err != nil {
+		return nil, err
 	}
 	var callers access.Config
 	if err := o.callers.addTo(&callers, log); err != nil {
@@ -157,7 +159,7 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	}
 	c.tracing, err = o.observability.start(ctx, o.version, o.node.name, log)
 	if err != nil {
-		return nil, cli.UsageError(err)
+		return nil, err
 	}
 	if err := o.node.open(c, o.deposits.identity()); err != nil {
 		return nil, err
@@ -182,13 +184,13 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	depositConfig.Origins = c.origins
 	depositConfig.IndexFile = filepath.Join(o.node.dataDir, "deposit-events.db")
 	if err := o.addBeaconToDeposits(&depositConfig); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	depositConfig.CheckForks = c.checkForks
 	c.depositSettings = depositConfig.DepositSettings()
 	c.deposits, err = deposits.New(depositConfig, seeds)
 	if err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	c.withoutClouds = o.logicalClouds == "off"
 	c.secrets = clouds.NewSecrets(c.sealer, c.node)
@@ -199,7 +201,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 		return fmt.Errorf("logical clouds: %w", err)
 	}
 	if err := o.addExitControllers(c); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	if err := errors.Join(
 		o.openAuditFile(c, c.metrics), o.quarantine.watchPods(c, &o.callers, c.metrics),
@@ -209,17 +211,17 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	}
 	chain, err := o.deposits.beaconChain()
 	if err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	if err := o.openSigner(ctx, c, seeds, chain); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	if c.beacon != nil && chain != nil {
 		c.beacon.ResendExits(beacon.ExitSigner{Secrets: seeds.Secrets, GenesisValidatorsRoot: chain.GenesisValidatorsRoot})
 	}
 	o.addOverview(c, depositConfig)
 	if err := o.addWatcher(c, chain); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	c.freshness = node.NewFreshness(c.node)
 	c.cluster = membership.New(c.membership(o.node.maxFeatureLevel))
@@ -238,7 +240,7 @@ func (o *options) addAPI(
 	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)
 	if err := o.addBeacon(&cfg.Validators); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	cfg.Validators.Sealer = seeds
 	cfg.Validators.Chain = chain
@@ -256,7 +258,7 @@ func (o *options) addAPI(
 	var holders *access.Holders
 	c.api, holders, err = api.NewWithHolders(cfg)
 	if err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	if c.signer != nil {
 		c.signerAPI = signerapi.New(signerapi.Config{

@@ -39,7 +39,7 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	}
 	services, err := o.openBeaconNodes(nil)
 	if err != nil {
-		return cli.UsageError(err)
+		return err
 	}
 	p, err := askAnyBeaconNode(ctx, services, o.beaconAPI.urls())
 	switch {
@@ -58,9 +58,15 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	}
 	maps.DeleteFunc(d.learned, func(_, value string) bool { return value == "" })
 	if err := d.compareNetwork(d.learned); err != nil {
-		return cli.UsageError(err)
+		return err
 	}
-	return d.setNetwork(d.learned)
+	if err := d.setNetwork(d.learned); err != nil {
+		return err
+	}
+	if o.needsNetworkParameters() {
+		return errors.New("the beacon node does not name all parameters of the custom network: check --beacon-api, or give them as flags")
+	}
+	return nil
 }
 
 // needsNetworkParameters reports whether the node cannot start with the given flags alone.

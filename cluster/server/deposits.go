@@ -113,10 +113,20 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	all.AddFlagSet(f)
 }
 
+// check validates the flags without reading the funding account's files.
+func (o *depositOptions) check(exits bool) error {
+	_, err := o.configWith(exits, func(_, _ string) (*funding.Keystore, error) { return new(funding.Keystore), nil })
+	return err
+}
+
 // config returns the configuration of the deposit controller. Without an execution client there are no deposits, so it
 // rejects the deposit flags. If exits is true, it still accepts the flags that identify the network, because the node needs
 // them to watch for validator exits.
 func (o *depositOptions) config(exits bool) (deposits.Config, error) {
+	return o.configWith(exits, funding.FromKeystore)
+}
+
+func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config:     depositindex.Config{RPC: o.rpc, Services: o.clients, Confirmations: o.confirmations, StartBlock: o.startBlock},
 		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
@@ -166,7 +176,7 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	if watchOnly {
 		cfg.Funding = funding.None{}
 	} else {
-		cfg.Funding, err = o.funding()
+		cfg.Funding, err = o.funding(open)
 		if err != nil {
 			return cfg, err
 		}

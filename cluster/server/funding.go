@@ -29,8 +29,10 @@ func (o *depositOptions) withdrawal() (deposits.Withdrawal, error) {
 	return deposits.Withdrawal{Kind: kind, To: to}, nil
 }
 
+type keystoreOpener func(keyFile, passwordFile string) (*funding.Keystore, error)
+
 // funding returns the funding account, from a keystore file or an external signer.
-func (o *depositOptions) funding() (funding.Signer, error) {
+func (o *depositOptions) funding(open keystoreOpener) (funding.Signer, error) {
 	keystore := o.keystore != "" || o.passwordFile != ""
 	signer := o.signer != "" || o.signerAddress != ""
 	switch {
@@ -52,7 +54,7 @@ func (o *depositOptions) funding() (funding.Signer, error) {
 		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, " +
 			"or --funding-signer and --funding-address; if others pay for all stakes, set --deposits off")
 	}
-	f, err := funding.FromKeystore(o.keystore, o.passwordFile)
+	f, err := open(o.keystore, o.passwordFile)
 	if err != nil {
 		return nil, fmt.Errorf("--funding-keystore: %w", err)
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -85,6 +86,8 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 	return nil
 }
 
+var errNotAPeer = errors.New("--peers does not include this node")
+
 // founders parses --peers, which lists the nodes that bootstrap the cluster. It fails unless this node is in that list,
 // matches the list's naming pattern, or was started with --invited.
 func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
@@ -106,8 +109,8 @@ func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
 		}
 	}
 	if !o.invited && !membership.PatternOf(peers).Matches(self) {
-		return nil, fmt.Errorf("--peers does not include this node: %s at %s does not match their pattern (name-N); add it to --peers, "+
-			"or set --invited and let an operator add it", self.Name, self.Raft)
+		return nil, fmt.Errorf("%w: %s at %s does not match their pattern (name-N); add it to --peers, "+
+			"or set --invited and let an operator add it", errNotAPeer, self.Name, self.Raft)
 	}
 	return peers, nil
 }

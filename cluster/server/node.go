@@ -16,6 +16,7 @@ import (
 // nodeOptions are the flags about the node's name, disk, elections and shutdown.
 type nodeOptions struct {
 	name, dataDir       string
+	hostName            string // hostName is the default of name.
 	heartbeat, election time.Duration
 	lease, shutdown     time.Duration
 	drain               time.Duration
@@ -25,8 +26,8 @@ type nodeOptions struct {
 }
 
 func (o *nodeOptions) bind(f *pflag.FlagSet) {
-	host, _ := os.Hostname()
-	f.StringVar(&o.name, "name", host, "node name; the node ID is derived from it once (default: the host's name)")
+	o.hostName, _ = os.Hostname()
+	f.StringVar(&o.name, "name", o.hostName, "node name; the node ID is derived from it once (default: the host's name)")
 	// The default is hidden, so that the help text is the same on every machine.
 	f.Lookup("name").DefValue = ""
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"runtime"
 	"strings"
@@ -46,6 +47,11 @@ func (o *observabilityOptions) check() error {
 		o.level = slog.LevelInfo
 	default:
 		return fmt.Errorf("--log-requests %q: expected debug or info", o.requests)
+	}
+	u, err := url.Parse(o.otlp)
+	isHTTP := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+	if o.otlp != "" && !isHTTP {
+		return fmt.Errorf("--otlp-endpoint: %w: the endpoint must be an http or https URL with a host", tracing.ErrConfig)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/seal"
@@ -106,7 +107,8 @@ func FlagGroups() []FlagGroup {
 	return groups
 }
 
-// check validates the flags. It runs before anything is opened or changed.
+// check validates the flags. Its errors are final: systemd does not restart the service after them. So it must not depend on any
+// file, device, address or host name.
 func (o *options) check() error {
 	for _, required := range []struct{ flag, value string }{
 		{"name", o.node.name}, {"data-dir", o.node.dataDir}, {"seal", strings.Join(o.seal, ",")},
@@ -145,7 +147,44 @@ func (o *options) check() error {
 	if err := o.signer.checkConfirmation(o.beaconAPI); err != nil {
 		return err
 	}
-	return o.checkNumbers()
+	if err := o.checkNumbers(); err != nil {
+		return err
+	}
+	if err := o.checkPeers(); err != nil {
+		return err
+	}
+	if _, err := parseKEKs(o.seal); err != nil {
+		return err
+	}
+	return o.checkChain()
+}
+
+func (o *options) checkPeers() error {
+	_, err := o.listen.founders(o.node.name)
+	if errors.Is(err, errNotAPeer) && o.node.name == o.node.hostName {
+		return nil // The machine may get its name later, so assemble reports this.
+	}
+	return err
+}
+
+// checkChain checks the flags about the network, and those of deposits and the signer that depend on it.
+func (o *options) checkChain() error {
+	if o.beaconAPI == "" && o.beaconHeadersFile != "" {
+		return errors.New("--beacon-api is missing: --beacon-api-headers-file needs it")
+	}
+	if err := o.deposits.check(o.beaconAPI != ""); err != nil {
+		return err
+	}
+	chain, err := o.deposits.beaconChain()
+	if err != nil || o.signer.addr == "" {
+		return err
+	}
+	if chain == nil {
+		return errors.New("--signer-addr needs --network, and for a custom one --beacon-api, or --genesis-time and " +
+			"--genesis-validators-root: slashing protection depends on the chain's clock")
+	}
+	_, err = o.deposits.genesisForkVersion()
+	return err
 }
 
 // checkNumbers checks numbers that do not depend on other flags.
@@ -159,6 +198,8 @@ func (o *options) checkNumbers() error {
 		return fmt.Errorf("--drain %v: must not be negative", o.node.drain)
 	case o.callers.maxKeysPerPod < 1:
 		return fmt.Errorf("--max-keys-per-pod %d: at least 1", o.callers.maxKeysPerPod)
+	case o.callers.maxKeysPerPod > fsm.MaxKeysPerPod:
+		return fmt.Errorf("--max-keys-per-pod %d: at most %d", o.callers.maxKeysPerPod, fsm.MaxKeysPerPod)
 	}
 	return nil
 }

@@ -50,6 +50,9 @@ func runServer(t *testing.T, flags []string) (code int, stderr string) {
 
 func TestServerRejectsInvalidFlags(t *testing.T) {
 	t.Parallel()
+	mayBeLate := []string{
+		"certificate not there", "no tokens", "no certificates' roles", "no kubeconfig", "in no cluster", "account not there",
+	}
 	account := []string{"--funding-keystore", "k", "--funding-password-file", "p"}
 	custom := []string{"--execution-rpc", "http://127.0.0.1:1", "--network", "custom", "--bls-withdrawal"}
 	signer := slices.Clip([]string{
@@ -92,6 +95,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"short rest":             {[]string{"--rest-after-proof", "1s"}, "--rest-after-proof 1s"},
 		"negative rest":          {[]string{"--rest-after-proof", "-1s"}, "--rest-after-proof -1s"},
 		"no keys per pod":        {[]string{"--max-keys-per-pod", "0"}, "--max-keys-per-pod 0"},
+		"too many keys per pod":  {[]string{"--max-keys-per-pod", "99999999"}, "--max-keys-per-pod 99999999: at most"},
 		"witness":                {[]string{"--witness", "nobody"}, "--witness"},
 		"witness without one":    {[]string{"--witness", "kubernetes"}, "--witness kubernetes needs --kubernetes"},
 		"namespaces of nobody":   {[]string{"--allowed-namespaces", "a"}, "--allowed-namespaces needs --kubernetes"},
@@ -124,6 +128,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"beacon on no network":   {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
 		"beacon headers":         {[]string{"--beacon-api-headers-file", "headers"}, "--beacon-api is missing"},
 		"confirming, no signer":  {[]string{"--confirm-attestations", "1"}, "needs --signer-addr"},
+		"signer without network": {[]string{"--signer-addr", "127.0.0.1:0"}, "--signer-addr needs --network"},
 		"mode alone":             {[]string{"--confirm-mode", "strict"}, "needs --confirm-attestations"},
 		"minority confirms": {
 			[]string{
@@ -189,7 +194,11 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 			t.Parallel()
 			flags, dataDir := flagsOf(t, c.flags...)
 			code, stderr := runServer(t, flags)
-			require.NotEqual(t, cli.ExitOK, code)
+			if slices.Contains(mayBeLate, name) {
+				require.Equal(t, cli.ExitFailure, code)
+			} else {
+				require.Equal(t, cli.ExitUsage, code)
+			}
 			require.Contains(t, stderr, c.says)
 			require.NotContains(t, stderr, "geheim", "the error contains a password")
 			require.NoFileExists(t, filepath.Join(dataDir, "node-id"), "data folder created")

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"log/slog"
 
 	"github.com/keysteward/keysteward/node/outside"
@@ -21,9 +20,6 @@ func (o *options) openServices(log *slog.Logger) (err error) {
 }
 
 func (o *options) openBeaconNodes(log *slog.Logger) (*outside.Services, error) {
-	if o.beaconAPI == "" && o.beaconHeadersFile != "" {
-		return nil, errors.New("--beacon-api is missing: --beacon-api-headers-file needs it")
-	}
 	headers, err := outside.OpenHeaders("--beacon-api-headers-file", o.beaconHeadersFile, o.beaconAPI.urls(), log)
 	return &outside.Services{Headers: headers}, err
 }

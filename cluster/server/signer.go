@@ -76,10 +76,6 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	if o.signer.addr == "" {
 		return nil
 	}
-	if chain == nil {
-		return errors.New("--signer-addr needs --network, and for a custom one --beacon-api, or --genesis-time and " +
-			"--genesis-validators-root: slashing protection depends on the chain's clock")
-	}
 	version, err := o.deposits.genesisForkVersion()
 	if err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/leaderlabel"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
@@ -55,20 +54,20 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 	}
 	config, err := kubernetes.Config(source, c.log)
 	if err != nil {
-		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
+		return fmt.Errorf("--kubernetes: %w", err)
 	}
 	if namespace, name, ok := strings.Cut(o.name, "/"); ok {
 		c.replicas, err = statefulset.New(statefulset.Config{
 			Kubernetes: config, Namespace: namespace, Name: name, Logger: c.log,
 		})
 		if err != nil {
-			return cli.UsageError(fmt.Errorf("--statefulset: %w", err))
+			return fmt.Errorf("--statefulset: %w", err)
 		}
 	}
 	if namespace, name, ok := strings.Cut(o.pod, "/"); ok {
 		label, err := leaderlabel.New(leaderlabel.Config{Kubernetes: config, Namespace: namespace, Pod: name, Logger: c.log})
 		if err != nil {
-			return cli.UsageError(fmt.Errorf("--pod: %w", err))
+			return fmt.Errorf("--pod: %w", err)
 		}
 		c.optionalControllers = append(c.optionalControllers, label)
 	}
