@@ -84,6 +84,9 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
   covers     These codes fire no alert by themselves, because the row reports their cause.
   others     The alert fires for the codes of this severity that no other row names. The row has no expr.
   runbook    The section of docs/runbook.md.
+
+scripts/source/manifests also writes cluster/deploy/prometheus/keysteward-rules.yml from it. For that, a list of labels must begin
+with "namespace", or with "namespace, pod".
 */}}
 {{- define "keysteward.alerts" }}
 {{- $name := include "keysteward.fullname" . }}
@@ -495,12 +498,14 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       description: Replace it with `keysteward clouds clusters update`.
   - alert: KeystewardNeedsAttention
     others: critical
+    labels: {severity: critical}
     annotations:
       summary: '{{ "Keysteward needs attention: {{ $labels.code }}" }}'
       description: "Stake or fees are at risk. `keysteward status` and the page show what is wrong and what to do."
   - alert: KeystewardNeedsAttention
     others: warning
     for: 5m
+    labels: {severity: warning}
     annotations:
       summary: '{{ "Keysteward needs attention: {{ $labels.code }}" }}'
       description: "`keysteward status` and the page show what is wrong and what to do."

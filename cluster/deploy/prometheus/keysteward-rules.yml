@@ -1,0 +1,605 @@
+# Alerts for a Prometheus outside Kubernetes. Each job is one cluster.
+# Written by scripts/source/manifests from cluster/deploy/chart/templates/monitoring.yaml: change it there.
+groups:
+  - name: keysteward
+    rules:
+      - alert: KeystewardScrapeFails
+        annotations:
+          description: No other alert can fire. If the nodes run, the scrape token may have
+            expired, or a restore has suspended it.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nothing-can-be-scraped
+          summary: Prometheus cannot scrape any Keysteward node
+        expr: absent(keysteward_leader{job!=""})
+        for: 1m
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardNoLeader
+        annotations:
+          description: Validators that use the remote signer miss every duty. No keys are
+            assigned and no deposits are made.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#no-leader
+          summary: Keysteward has no leader
+        expr: min by (job) (keysteward_attention{job!="",code="no-leader"}) > 0
+        for: 30s
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardToleratesNoFailure
+        annotations:
+          description: Validators would then miss every duty. The leader cannot reach some
+            members. See `keysteward cluster status`.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-node-is-down
+          summary: The loss of one more node stops Keysteward
+        expr: (keysteward_failure_tolerance{job!=""} == 0) and on (job, instance) (keysteward_leader{job!=""}
+          == 1)
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardSealed
+        annotations:
+          description: It can neither sign nor lead, or will not be able to after a restart.
+            See `keysteward seal status`.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nodes-are-sealed
+          summary: '{{ $labels.instance }} cannot use a key-encryption key'
+        expr: keysteward_sealed{job!=""} == 1 or keysteward_key_encryption_keys_failing{job!=""}
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardRestoreOpen
+        annotations:
+          description: Validators that use the remote signer miss every duty, and no keys
+            are assigned. See `keysteward restore status`.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#restore-a-backup
+          summary: Restored backup is not confirmed
+        expr: max by (job) (keysteward_restore_open{job!=""}) == 1
+        for: 30s
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardDepositsWaitForMoney
+        annotations:
+          description: Deposits wait. `keysteward deposits list` shows the missing amount.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Funding account balance is too low
+        expr: max by (job) (keysteward_deposits_waiting{job!="",reason="insufficient-funds"})
+          == 1
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardDepositsWait
+        annotations:
+          description: '`keysteward deposits list` shows the reason, and whether an operator
+            must act.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: 'Deposits wait: {{ $labels.reason }}'
+        expr: max by (job, reason) (keysteward_deposits_waiting{job!="",reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"})
+          == 1
+        for: 1h
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardChainStalled
+        annotations:
+          description: Nothing new is signed. Check its beacon node and its peers.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Execution client gets no new blocks
+        expr: max by (job) (keysteward_execution_head_age_seconds{job!=""}) > 180
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardExecutionClientSyncing
+        annotations:
+          description: Deposits wait until it has synced. Another client in --execution-rpc
+            can take over.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Execution client is syncing
+        expr: max by (job) (keysteward_execution_client_syncing{job!=""}) == 1
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardBeaconNodeNotSynced
+        annotations:
+          description: No key is retired, and new deposits may wait. Check its execution
+            client.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Beacon node is {{ $labels.code }}
+        expr: max by (job, code) (keysteward_beacon_node_trouble{job!="",code=~"optimistic|syncing"})
+          == 1
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardBeaconNodeDown
+        annotations:
+          description: Without one, slashings are not noticed and exits fail. `keysteward
+            status` names it.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: A beacon node cannot be used
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"beacon-node"})
+          > 0
+        for: 2m
+        keep_firing_for: 2m
+      - alert: KeystewardValidatorSlashed
+        annotations:
+          description: 'Find and stop the second validator client: it may have more of your
+            keys. `keysteward status` names the key.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: A validator was slashed
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"validator-slashed"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardKeyRunsElsewhere
+        annotations:
+          description: Find and stop the other validator client before the key signs here.
+            `keysteward status` names the key.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-key-runs-elsewhere
+          summary: A validator key signs outside the cluster
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"key-runs-elsewhere"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardDutiesMissed
+        annotations:
+          description: Each missed duty costs rewards and a penalty. `keysteward status`
+            names the pod or pool, and the reason if the signer knows it.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#duties-are-missed
+          summary: Validators miss their attestations
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"duties-missed|keys-idle"})
+          > 0
+        for: 30s
+        keep_firing_for: 2m
+      - alert: KeystewardKeysUnserved
+        annotations:
+          description: Keys without any client miss every duty. `keysteward status` names
+            the pool, and `keysteward pools get` its pods.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#shared-keys-lack-clients
+          summary: Keys of a shared pool lack working validator clients
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-unserved|keys-lack-copies"})
+          > 0
+        for: 30s
+        keep_firing_for: 2m
+      - alert: KeystewardProxyUnanswered
+        annotations:
+          description: These duties are missed, unless another pod does them. The log of
+            its signer-proxy has the reason.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: No node answers signing requests of {{ $labels.job }}/{{ $labels.instance
+            }}
+        expr: sum by (job, instance) (rate(keysteward_proxy_requests_total{result="unanswered"}[10m]))
+          > 0.1 * sum by (job, instance) (rate(keysteward_proxy_requests_total[10m]))
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardProxyNotReady
+        annotations:
+          description: The /readyz of its signer-proxy has the reason.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: The validator client of {{ $labels.job }}/{{ $labels.instance }} does
+            not serve its keys
+        expr: min by (job, instance) (keysteward_proxy_ready) == 0
+        for: 35m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardProxyClustersDiffer
+        annotations:
+          description: One of its addresses is no member, and gets the pod's token. The
+            log of its signer-proxy names the clusters.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: The signers of {{ $labels.job }}/{{ $labels.instance }} belong to different
+            clusters
+        expr: max by (job, instance) (keysteward_proxy_clusters) > 1
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardPoolStopped
+        annotations:
+          description: Its validators lose stake and miss their blocks. `keysteward status`
+            names the pool.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#duties-are-missed
+          summary: No key of a pool has attested for an epoch
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"pool-stopped"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardProposalsFailing
+        annotations:
+          description: '`keysteward status` names the pool or pod, and the reason for each
+            block.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#blocks-are-lost
+          summary: 'Blocks or their fees are lost: {{ $labels.code }}'
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"proposals-failing|payload-lost|client-outdated"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardForkUnprepared
+        annotations:
+          description: '`keysteward status` names the beacon nodes, pods and pools that
+            would lose duties or fees.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#prepare-for-a-fork
+          summary: Validators are not ready for a fork
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"fork-unprepared"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardForkUnsupported
+        annotations:
+          description: Upgrade before the date that `keysteward status` shows, or duties
+            can fail.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-fork-is-not-supported
+          summary: 'This version of Keysteward is not ready for a fork: {{ $labels.code
+            }}'
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"fork-unknown|slot-length"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardAttestationsUnconfirmed
+        annotations:
+          description: A refused attestation costs little, and one for an invalid chain
+            can cost most of the stake. The command keysteward status shows what each beacon
+            node sees.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#attestations-are-not-confirmed
+          summary: The beacon nodes do not confirm attestations
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"attestation-refused|attestation-unconfirmed"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardSigningPaused
+        annotations:
+          description: Validators miss their duties until `keysteward resume`. `keysteward
+            pause --list` says who paused what, and why.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#signing-is-paused
+          summary: Signing is paused
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"signing-paused"})
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+      - alert: KeystewardKeysRest
+        annotations:
+          description: There is no proof that their pods terminated. /assignments shows
+            what is missing.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#keys-stay-in-quarantine
+          summary: 'Keys quarantined for 24h: {{ $labels.code }}'
+        expr: max by (job, code) (keysteward_keys_resting{job!=""}) > 0 or on (job) max
+          by (job, code) (keysteward_attention{job!="",code="quarantine-unproven"}) > 0
+        for: 24h
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardLeasesRanOut
+        annotations:
+          description: Their pods could not reach Keysteward, and their validators were
+            stopped. Check the network of their Kubernetes nodes and of the leader.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Leases of {{ $value }} keys expired
+        expr: max by (job) (keysteward_keys_proven{job!="",kind="lease-expired"}) >= 10
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardSeesNoPods
+        annotations:
+          description: Keys stay assigned meanwhile. See the label code of keysteward_pod_watch_up,
+            /readyz and the log.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} cannot watch pods'
+        expr: min by (job, instance) (keysteward_pod_watch_up{job!=""}) == 0 or max by (job,
+          instance) (keysteward_pod_watch_age_seconds{job!=""}) > 600
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardNotReady
+        annotations:
+          description: See its /readyz. A removed member needs an empty volume to join again.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} is not ready: {{ $labels.check }}'
+        expr: min by (job, instance, check) (keysteward_ready{job!=""}) == 0
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardCertificateEnds
+        annotations:
+          description: See "Certificates" in docs/start/kubernetes.md.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-certificate-has-expired
+          summary: The certificate of {{ $labels.subject }} on port {{ $labels.port }} expires
+            soon
+        expr: min by (job, instance, port, subject) (keysteward_tls_certificate_expiry_timestamp_seconds{job!=""})
+          - time() < 1209600
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardCertificateNotRenewed
+        annotations:
+          description: '`keysteward status` names it. See "Certificates" in docs/start/kubernetes.md.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-certificate-has-expired
+          summary: A certificate has not been renewed in time
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"certificate-expiring|caller-certificate"})
+          > 0
+        for: 10m
+        keep_firing_for: 2m
+      - alert: KeystewardTokenEnds
+        annotations:
+          description: '`keysteward status` names them. Extend them with `keysteward tokens
+            extend`, or revoke them.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-token-expires
+          summary: 'Access tokens in use that expire soon or have expired: {{ $value }}'
+        expr: count by (job) (max by (job, id) (keysteward_token_expiry_timestamp_seconds{job!=""}))
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardTokenExpired
+        annotations:
+          description: '`keysteward status` names the tokens. Extend them with `keysteward
+            tokens extend`.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-token-expires
+          summary: Validators miss their duties because their access tokens have expired
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-expired"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardAuditFileFails
+        annotations:
+          description: See its log and /readyz.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} cannot write its audit file'
+        expr: keysteward_audit_file_failing{job!=""} == 1
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardLogLinesDropped
+        annotations:
+          description: Its standard error is blocked or fails. See "When something hangs"
+            in docs/operate/operations.md.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} loses log lines'
+        expr: increase(keysteward_log_lines_dropped_total{job!=""}[10m]) > 0
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardFileSystemHangs
+        annotations:
+          description: Its log names the files. See "When something hangs" in docs/operate/operations.md.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} cannot check its certificates, tokens or settings
+            for changes'
+        expr: keysteward_file_reloads_hanging{job!=""} > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardTokenReviewsFail
+        annotations:
+          description: Pods sign only until their tokens expire. See "When something hangs"
+            in docs/operate/operations.md.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Kubernetes does not review pod tokens for {{ $labels.instance }}
+        expr: sum by (job, instance) (rate(keysteward_pod_token_reviews_total{job!="", result="failed"}[2m]))
+          > sum by (job, instance) (rate(keysteward_pod_token_reviews_total{job!="", result!="failed"}[2m]))
+        for: 2m
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardBackupLate
+        annotations:
+          description: There was none for twice the interval. See `keysteward backup status`
+            and the leader's log.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Scheduled backup is overdue
+        expr: time() - max by (job) (keysteward_backup_last_success_timestamp_seconds{job!=""})
+          > 2 * max by (job) (keysteward_backup_interval_seconds{job!=""}) unless on (job)
+          keysteward_backup_cluster_empty{job!=""} == 1
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardDiskTooLow
+        annotations:
+          description: It is not ready, and leads only if no other node can. Enlarge its
+            volume (see --min-free-disk).
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-is-full
+          summary: '{{ $labels.instance }} has too little free disk space'
+        expr: max by (job, instance) (keysteward_disk_low{job!=""}) == 1
+        for: 2m
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardDiskHangs
+        annotations:
+          description: The node neither signs nor helps to commit. Signing stops unless
+            a majority is healthy. Check its volume.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-hangs
+          summary: The disk of {{ $labels.instance }} hangs
+        expr: max by (job, instance) (keysteward_disk_hangs{job!=""}) == 1
+        for: 30s
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardDiskSlow
+        annotations:
+          description: Signatures and elections that need it are late. `keysteward status`
+            names the member.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-disk-is-slow
+          summary: A member has a slow disk
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"member-slow-disk"})
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+      - alert: KeystewardMemberUndialable
+        annotations:
+          description: Check the firewalls and network policies for the Raft port. `keysteward
+            status` names both sides.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-member-cannot-be-dialed
+          summary: A member runs, but others cannot connect to it
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"member-undialable"})
+          > 0
+        for: 1m
+        keep_firing_for: 2m
+      - alert: KeystewardProcessorStarved
+        annotations:
+          description: Its signatures can be late. Raise its CPU request, remove its CPU
+            limit, or move other work off its machine.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#nodes-lack-processor-time
+          summary: '{{ $labels.instance }} lacks processor time'
+        expr: max by (job, instance) (rate(keysteward_processor_wait_seconds_total{job!=""}[5m]))
+          > 0.25
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardPodsNotFollowed
+        annotations:
+          description: Their termination is not noticed, so their keys stay assigned. Add
+            the namespaces to allowedNamespaces.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Pods hold keys in unwatched namespaces
+        expr: max by (job) (keysteward_pods_not_followed{job!=""}) > 0
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardLeaderChanges
+        annotations:
+          description: 'Disks or network are too slow: see keysteward_commit_duration_seconds
+            and keysteward_leader_contact_age_seconds.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Frequent leader changes
+        expr: max by (job) (increase(keysteward_leader_changes_total{job!=""}[1h])) > 5
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardCommitsSlow
+        annotations:
+          description: This can cause elections. keysteward_member_lag_entries shows which
+            members are behind.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Raft commits are slow
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(keysteward_commit_duration_seconds_bucket{job!=""}[5m])))
+          > 0.5
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardUnknownOutcomes
+        annotations:
+          description: The loss of a leader causes a few, but not for 15 minutes. See the
+            logs.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: Outcome of changes is unknown
+        expr: sum by (job) (increase(keysteward_commands_total{job!="",outcome="unknown"}[15m]))
+          > 0
+        for: 15m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardSnapshotFails
+        annotations:
+          description: Its Raft log grows until a snapshot succeeds. See its log output.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.instance }} cannot write a snapshot'
+        expr: sum by (job, instance) (increase(keysteward_snapshot_duration_seconds_count{job!="",result="failed"}[1h]))
+          > 0
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardErrors
+        annotations:
+          description: See the "request failed" lines in the log.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: '{{ $labels.method }} {{ $labels.route }} fails'
+        expr: sum by (job, method, route) (rate(keysteward_http_requests_total{job!="",code=~"5..",code!="503"}[5m]))
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardTwoValidators
+        annotations:
+          description: The remote signer refuses it, but a copy of its keys elsewhere would
+            be slashed. `keysteward status` names the pod.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: A validator client asks for slashable signatures, or for keys of another
+            pod
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"signature-refused"})
+          > 0
+        keep_firing_for: 2m
+      - alert: KeystewardSignaturesSlow
+        annotations:
+          description: Validators can miss duties. See keysteward_commit_duration_seconds
+            and the processors' load.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: The remote signer takes longer than a second
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(keysteward_signature_duration_seconds_bucket{job!="",
+          type!~"AGGREGATION_SLOT|SYNC_COMMITTEE_SELECTION_PROOF|VALIDATOR_REGISTRATION|PROPOSER_PREFERENCES"}[5m])))
+          > 1
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardPodsWait
+        annotations:
+          description: '`keysteward deposits list` shows why deposits wait, /assignments
+            which pods wait.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: A pod waits too long for keys
+        expr: max by (job) (keysteward_oldest_request_age_seconds{job!=""}) > 3600
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardKubernetesClusterUnusable
+        annotations:
+          description: Its logical clouds are not updated. `keysteward clouds clusters check`
+            shows why.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: The Kubernetes cluster {{ $labels.provider }}/{{ $labels.cluster }} is
+            not usable
+        expr: max by (job, provider, cluster) (keysteward_kubernetes_cluster_state{job!="",state!="ready"})
+          == 1
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardKubernetesCredentialEnds
+        annotations:
+          description: Replace it with `keysteward clouds clusters update`.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: The credential for {{ $labels.provider }}/{{ $labels.cluster }} expires
+            within 14 days
+        expr: min by (job, provider, cluster) (keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds{job!=""})
+          - time() < 14 * 86400
+        for: 10m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
+      - alert: KeystewardNeedsAttention
+        annotations:
+          description: Stake or fees are at risk. `keysteward status` and the page show
+            what is wrong and what to do.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: 'Keysteward needs attention: {{ $labels.code }}'
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
+          > 0
+        keep_firing_for: 2m
+        labels:
+          severity: critical
+      - alert: KeystewardNeedsAttention
+        annotations:
+          description: '`keysteward status` and the page show what is wrong and what to
+            do.'
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
+          summary: 'Keysteward needs attention: {{ $labels.code }}'
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+          unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
+          > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels:
+          severity: warning
