@@ -217,6 +217,11 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 func requireScenes(t *testing.T, scenes []*scene) {
 	t.Helper()
 	_, rules := alertRules(t, "--set", "metrics.alerts.restingLongerThan=1h")
+	requireScenesWith(t, rules, scenes)
+}
+
+func requireScenesWith(t *testing.T, rules []byte, scenes []*scene) {
+	t.Helper()
 	tests, err := json.Marshal(map[string]any{"rule_files": []string{"rules.json"}, "evaluation_interval": "30s", "tests": scenes})
 	require.NoError(t, err)
 	dir := t.TempDir()
