@@ -160,7 +160,7 @@ groups:
             the pool, and `keysteward pools get` its pods.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#shared-keys-lack-clients
           summary: Keys of a shared pool lack working validator clients
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-unserved|keys-lack-copies"})
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties"})
           > 0
         for: 30s
         keep_firing_for: 2m
@@ -376,16 +376,13 @@ groups:
           severity: warning
       - alert: KeystewardTokenReviewsFail
         annotations:
-          description: Pods sign only until their tokens expire. See "When something hangs"
-            in docs/operate/operations.md.
-          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
-          summary: Kubernetes does not review pod tokens for {{ $labels.instance }}
-        expr: sum by (job, instance) (rate(keysteward_pod_token_reviews_total{job!="", result="failed"}[2m]))
-          > sum by (job, instance) (rate(keysteward_pod_token_reviews_total{job!="", result!="failed"}[2m]))
-        for: 2m
+          description: Pods sign only until their tokens expire. `keysteward status` names
+            the members, the reason and the time.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#kubernetes-does-not-review-tokens
+          summary: Kubernetes does not review the tokens of pods
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-reviews-fail"})
+          > 0
         keep_firing_for: 2m
-        labels:
-          severity: critical
       - alert: KeystewardBackupLate
         annotations:
           description: There was none for twice the interval. See `keysteward backup status`
@@ -584,7 +581,7 @@ groups:
             what is wrong and what to do.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         keep_firing_for: 2m
@@ -596,7 +593,7 @@ groups:
             do.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         for: 5m
