@@ -27,17 +27,18 @@ func TestBadDays(t *testing.T) {
 	begin := s.EpochOf(s.from)
 
 	// The released proxy goes first, so that the pool depends on its recovery.
+	s.alarms.May("pod-failed") // It can end before the next look at the list.
 	d.restartBeaconNode(d.b, d.beaconB)
 	d.restartBeaconNode(d.a, d.beaconA)
 	s.noneMissed("beacon nodes restarted in turn")
-	s.alarms.Must("keys-unserved", "pool-stopped")
+	s.alarms.Must("keys-unserved", "pool-stopped", "pod-failed")
 	s.alarms.May(dutyAlarms...)
 	d.stopBothBeaconNodes()
 	s.alarms.Must("signing-failed")
 	d.updateToBadClient()
 	s.noneMissed("update to a refused client")
 	cutOff := s.from
-	s.alarms.Must("block-lost", "signing-paused")
+	s.alarms.Must("signing-paused")
 	d.losePeers()
 	paused := s.from
 	d.awaitProposals(3)
@@ -115,17 +116,22 @@ func (d *badDays) updateToBadClient() {
 func (d *badDays) losePeers() {
 	d.beaconA.set(withoutPeers)
 	d.beaconB.set(slow)
-	object := "default/" + d.a.name
-	var overview wire.Overview
-	d.awaitTimed("block-lost "+object, 8, func() bool {
-		overview, _ = d.readOverview(d.Context(), d.T)
-		return hasItem(overview, "block-lost", object)
-	})
-	assert.False(d, hasItem(overview, "block-lost", "default/"+d.b.name), "only the pod without peers is named")
-	d.logStatus(d.T)
-	d.keysteward(d.T, "pause", "--pod", object, "--reason", "its beacon node has no peers")
+	d.awaitBlame("block-lost", 8)
+	d.keysteward(d.T, "pause", "--pod", "default/"+d.a.name, "--reason", "its beacon node has no peers")
 	d.from = d.Now() + 1
 	d.awaitFailure(d.a, 1)
+}
+
+// awaitBlame waits for an item that names pod a. None of its kind may name pod b.
+func (d *badDays) awaitBlame(code string, epochs uint64) {
+	d.alarms.Must(code)
+	d.awaitTimed(code, epochs, func() bool {
+		overview, _ := d.readOverview(d.Context(), d.T)
+		assert.False(d, hasItem(overview, code, "default/"+d.b.name), "%s names the healthy pod", code)
+		return hasItem(overview, code, "default/"+d.a.name)
+	})
+	d.logStatus(d.T)
+	d.logf(d.T, "%s", d.keysteward(d.T, "pools", "get", poolName))
 }
 
 // awaitProposals waits until the pool's keys have had this number of further slots to propose in.

@@ -33,6 +33,8 @@ const (
 	withoutPeers
 	// slow takes longer to build a block, so that its client loses the race for the signature.
 	slow
+	// withoutBlocks fails to build blocks.
+	withoutBlocks
 	// hanging accepts requests and never answers.
 	hanging
 	// onOtherChain returns attestation data with the root otherChainRoot for source and target.
@@ -93,6 +95,9 @@ func startBeaconRelay(t *testing.T, beaconAPI string) *beaconRelay {
 			return false
 		case state == misdirecting:
 			r.Body = io.NopCloser(bytes.NewReader(regexp.MustCompile("(?i)"+poolRecipient).ReplaceAll(body, []byte(otherRecipient))))
+		case state == withoutBlocks && strings.Contains(r.URL.Path, "/validator/blocks/"):
+			w.WriteHeader(http.StatusInternalServerError)
+			return false
 		case state == slow && strings.Contains(r.URL.Path, "/validator/blocks/"):
 			return sleep.For(r.Context(), slowBlockTime) == nil
 		}
