@@ -22,6 +22,8 @@ type conditions struct {
 	paths    [maxMembers][maxMembers]rafttest.Path
 	// leaderLoad pauses whichever member leads.
 	leaderLoad rhythm
+	// transferTo has the members to which an operator transfers leadership as the phase begins. The next phase does not inherit it.
+	transferTo []int
 }
 
 type machine struct {
@@ -124,6 +126,10 @@ func syncs(g group, d time.Duration) change { return onMachines(g, func(m *machi
 func pause(g group, r rhythm) change { return onMachines(g, func(m *machine) { m.pauses = r }) }
 func freeze(g group) change          { return pause(g, rhythm{paused: forever}) }
 func loadOnLeader(r rhythm) change   { return func(c *conditions, _ []int) { c.leaderLoad = r } }
+
+func transferTo(g group) change {
+	return func(c *conditions, roles []int) { c.transferTo = g.of(roles) }
+}
 
 // seal unseals all others.
 func seal(g group) change {

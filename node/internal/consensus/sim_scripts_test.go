@@ -233,7 +233,13 @@ var scripts = map[string]script{
 		3, loadOnLeader(rhythm{runs: 300 * ms, paused: 1200 * ms}),
 		[]change{unchanged, unchanged, repair, syncs(theLeader, 900*ms)},
 		replacedWithin(askTimeout),
-		edit{"verdict.go", "min(w.patiently(w.timeout)/2, w.timeout)", "w.patiently(w.timeout) / 2"},
+		edit{"verdict.go", "return w.timeout / 2", "return w.patiently(w.timeout) / 2"},
+	},
+	"a second leader with a slow disk is replaced like the first": {
+		3, repair,
+		[]change{syncs(theLeader, 450*ms), together(repair, syncs(theLeader, 450*ms))},
+		replacedWithin(askTimeout),
+		edit{"verdict.go", "return w.timeout / 2", "return min(w.patiently(w.timeout)/2, w.timeout)"},
 	},
 	"after two slow leaders, one that commits nothing is still replaced in time": {
 		3, repair,
@@ -247,6 +253,21 @@ var scripts = map[string]script{
 		termsAtMost(5),
 		edit{"lease.go", "!t.isExcused(id)", "true"},
 	},
+	"a transfer to a member that stalls ends after a timeout": {
+		3, repair,
+		[]change{together(freeze(follower1), transferTo(follower1))},
+		keptWithin(simTimeout + 3*askEvery),
+		edit{"transport.go", "time.After(t.heartbeatTimeout)", "time.After(t.timeout)"},
+	},
+}
+
+func keptWithin(limit time.Duration) func(*phase) error {
+	return func(p *phase) error {
+		if p.newTerms() != 0 || p.longestWait() > limit {
+			return fmt.Errorf("%d new terms and a wait of %v, instead of none and at most %v", p.newTerms(), p.longestWait(), limit)
+		}
+		return nil
+	}
 }
 
 func replacedWithin(limit time.Duration) func(*phase) error {

@@ -143,6 +143,7 @@ func (s *simulation) beginPhase(apply change) *phase {
 	for position := range s.members {
 		roles = append(roles, (max(now.leader, 0)+position)%len(s.members))
 	}
+	p.transferTo = nil
 	apply(&p.conditions, roles)
 	fmt.Fprintf(s.trace, "%s %v\n", p.began.Format("04:05.000"), &p.conditions)
 	s.phase.Store(p)
@@ -158,6 +159,13 @@ func (s *simulation) beginPhase(apply change) *phase {
 		}
 	}
 	stopping.Wait()
+	for _, i := range p.transferTo {
+		leader := s.members[roles[0]].process.Load()
+		leader.running.Go(func() {
+			err := leader.TransferTo(s.members[i].server)
+			leader.member.log().Info("transfer ended", "to", i, "error", err)
+		})
+	}
 	return p
 }
 

@@ -275,7 +275,18 @@ func (t *transport) InstallSnapshot(
 	return t.NetworkTransport.InstallSnapshot(id, t.at(id, to), q, a, data)
 }
 
-// TimeoutNow implements raft.Transport.
+// TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library takes no entries until it returns,
+// even after the transfer has timed out.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, a)
+	var response raft.TimeoutNowResponse
+	done := make(chan error, 1)
+	// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
+	go func() { done <- t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, &response) }()
+	select {
+	case err := <-done:
+		*a = response
+		return err
+	case <-time.After(t.heartbeatTimeout):
+		return fmt.Errorf("no answer within %v", t.heartbeatTimeout)
+	}
 }

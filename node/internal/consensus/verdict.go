@@ -76,8 +76,8 @@ func (w *watch) lateAfter() time.Duration {
 	return w.silentAfter() / 2
 }
 
-// slowWrite grows less with patience than the other limits, because a signing request can wait for several writes in a row.
-func (w *watch) slowWrite() time.Duration { return min(w.patiently(w.timeout)/2, w.timeout) }
+// slowWrite does not grow with patience, because a signing request can wait for six writes in a row.
+func (w *watch) slowWrite() time.Duration { return w.timeout / 2 }
 
 func (w *watch) silentAfter() time.Duration {
 	if w.raft.Starved() {
