@@ -7,6 +7,7 @@
 //	Cluster.LogFails, LogStalls       EIO, a failed fsync, ENOSPC; slow writes
 //	Cluster.DiskFull                  a disk in memory (MountDisk), filled by a ballast file
 //	LoopDisk.Frozen, Slow             a file system on a loop device (MountLoopDisk) whose writes wait
+//	LoopDisk.CutPower                 the same file system loses what was not synced
 //	Cluster.Starve                    a process that gets little processor time
 //	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has the table
 //	Cluster.ClockOff                  the wall clock

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +19,9 @@ const (
 	// These are the requests FIFREEZE and FITHAW of linux/fs.h, which fsfreeze sends.
 	freezeRequest = 0xc0045877
 	thawRequest   = 0xc0045878
+	// These are EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH of linux/ext4.h.
+	shutdownRequest = 0x8004587d
+	withoutFlush    = 2
 )
 
 // cleanUp thaws and unmounts the folder $1 as soon as its input ends. It runs as a process of its own, because nodes cannot
@@ -25,9 +30,12 @@ const cleanUp = `read -r _; mountpoint -q "$1" || exit; fsfreeze --unfreeze "$1"
 
 // LoopDisk is an ext4 file system on a loop device in memory. It holds the data, the log and the audit file of one node.
 type LoopDisk struct {
-	node string
-	// root stays open, so that a request to freeze can never reach another file system.
+	node, folder string
+	// root stays open, so that a request to freeze or shut down can never reach another file system.
 	root *os.File
+	// memory has all that has reached the device.
+	memory  *os.File
+	unmount func() error
 }
 
 // CheckLoopDisks returns the reason why this process cannot mount a [LoopDisk], or nil.
@@ -49,33 +57,76 @@ func CheckLoopDisks() error {
 // to the folder.
 func (s Cluster) MountLoopDisk(ctx context.Context, i int, bytes int64) (_ *LoopDisk, unmount func() error, err error) {
 	folder := filepath.Dir(s.Nodes.DataDir(i))
-	release, err := mountLoop(ctx, folder, bytes)
-	if err != nil {
-		return nil, nil, fmt.Errorf("mount a loop device for %s: %w", NodeName(i), err)
+	d := &LoopDisk{node: NodeName(i), folder: folder}
+	if err := d.create(ctx, bytes); err != nil {
+		return nil, nil, fmt.Errorf("mount a loop device for %s: %w", d.node, err)
 	}
-	root, err := os.Open(folder)
-	if err != nil {
-		return nil, nil, errors.Join(err, release())
-	}
-	return &LoopDisk{node: NodeName(i), root: root}, func() error {
-		return keepFiles(folder, func() error { return errors.Join(root.Close(), release()) })
-	}, nil
+	return d, func() error { return keepFiles(folder, d.close) }, nil
 }
 
-// mountLoop mounts a new file system. The kernel detaches its device and frees its memory after the unmount.
-func mountLoop(ctx context.Context, folder string, bytes int64) (unmount func() error, err error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, err
+// create mounts a new file system.
+func (d *LoopDisk) create(ctx context.Context, bytes int64) error {
+	if err := os.MkdirAll(d.folder, 0o700); err != nil {
+		return err
 	}
-	device, err := attachLoop(bytes)
+	return d.mount(ctx, func(memory *os.File) error {
+		if err := memory.Truncate(bytes); err != nil {
+			return err
+		}
+		format := exec.CommandContext(ctx, "mkfs.ext4", "-q", "/dev/fd/3")
+		format.ExtraFiles = []*os.File{memory}
+		if out, err := format.CombinedOutput(); err != nil {
+			return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+// CutPower discards all writes that have not reached the device, and mounts what is left. Kill the node first.
+func (d *LoopDisk) CutPower(ctx context.Context) error {
+	if err := unix.IoctlSetPointerInt(int(d.root.Fd()), shutdownRequest, withoutFlush); err != nil {
+		return fmt.Errorf("shut down the disk of %s: %w", d.node, err)
+	}
+	// A copy is mounted, because any open file keeps the old file system on its device.
+	return d.mount(ctx, func(memory *os.File) error {
+		_, err := io.Copy(memory, io.NewSectionReader(d.memory, 0, math.MaxInt64))
+		return errors.Join(err, d.close())
+	})
+}
+
+// mount mounts the file system that fill writes into new memory.
+func (d *LoopDisk) mount(ctx context.Context, fill func(memory *os.File) error) error {
+	const name = "keysteward-chaos"
+	descriptor, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	memory := os.NewFile(uintptr(descriptor), name)
+	if err := fill(memory); err != nil {
+		return errors.Join(err, memory.Close())
+	}
+	unmount, err := mountLoop(ctx, d.folder, memory)
+	if err != nil {
+		return errors.Join(err, memory.Close())
+	}
+	d.memory = memory
+	d.unmount = unmount
+	d.root, err = os.Open(d.folder)
+	if err != nil {
+		return errors.Join(err, unmount(), memory.Close())
+	}
+	return nil
+}
+
+func (d *LoopDisk) close() error { return errors.Join(d.root.Close(), d.unmount(), d.memory.Close()) }
+
+// mountLoop mounts the file system in memory. The kernel detaches its device after the unmount.
+func mountLoop(ctx context.Context, folder string, memory *os.File) (unmount func() error, err error) {
+	device, err := attachLoop(memory)
 	if err != nil {
 		return nil, err
 	}
 	defer device.Close()
-	//nolint:gosec // the device that was just attached
-	if out, err := exec.CommandContext(ctx, "mkfs.ext4", "-q", device.Name()).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("mkfs.ext4: %w: %s", err, out)
-	}
 	cleaner := exec.CommandContext(context.WithoutCancel(ctx), "sh", "-c", cleanUp, "sh", folder) //nolint:gosec // our own folder
 	// In its own process group, it does not receive the Ctrl-C that is meant for the test.
 	cleaner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -95,21 +146,13 @@ func mountLoop(ctx context.Context, folder string, bytes int64) (unmount func() 
 }
 
 // attachLoop attaches memory to a free loop device, until that device is neither open nor mounted.
-func attachLoop(bytes int64) (*os.File, error) {
-	memory, err := unix.MemfdCreate("keysteward-chaos", unix.MFD_CLOEXEC)
-	if err != nil {
-		return nil, err
-	}
-	defer unix.Close(memory)
-	if err := unix.Ftruncate(memory, bytes); err != nil {
-		return nil, err
-	}
+func attachLoop(memory *os.File) (*os.File, error) {
 	control, err := os.OpenFile(loopControl, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer control.Close()
-	config := unix.LoopConfig{Fd: uint32(memory), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}} //nolint:gosec // a descriptor
+	config := unix.LoopConfig{Fd: uint32(memory.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}} //nolint:gosec // a descriptor
 	for {
 		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
