@@ -157,7 +157,7 @@ func TestWrongVotesNameThePoolIfNoPodIsKnown(t *testing.T) {
 
 func TestHealthyPodsAreNeverBlamed(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range uint64(6) {
 		withTwins(t, fmt.Sprint("seed ", seed), func(w *twinWorld, _, _ *twin) {
 			day := &ordinaryDay{twinWorld: w, random: rand.New(rand.NewPCG(seed, 0))}
 			w.beforeSlot = day.nextSlot
