@@ -205,8 +205,8 @@ paths:
 
         409 `not-the-holder` means that the pod no longer holds the keys: it must stop
         signing at once. Other answers do not mean that it lost the keys. While the
-        Kubernetes API is unreachable, a pod token that was verified before stays valid here
-        until it expires. Roles: admin, operator, pod.
+        Kubernetes API is unreachable, a pod token that was verified before, or that has a valid
+        signature, is accepted here until it expires. Roles: admin, operator, pod.
       parameters:
         - name: podUid
           in: query

@@ -15,7 +15,7 @@ type Rule struct {
 	People bool
 	// Open reports whether a request needs no authentication. If it is nil, all requests need it.
 	Open func(*http.Request) bool
-	// RecallPods lets a pod authenticate while Kubernetes is unreachable, provided that its token was verified earlier. It
+	// RecallPods lets a pod authenticate while Kubernetes is unreachable, by an earlier review or its token's signature. It
 	// is meant for routes that only let a pod keep what it already has, such as the renewal of a lease.
 	RecallPods bool
 	// signing is set in the rule for the remote signer, and has two effects. A pod token that was verified earlier is

@@ -53,8 +53,8 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	case errors.Is(err, podtoken.ErrRefused):
 		g.logins.reviews.count(remote)
 		return Caller{}, g.Deny(remote, "pod-token", challenge(`, error="invalid_token"`, err.Error()))
-	case err != nil && rule.RecallPods:
-		if pod, known := g.cfg.PodTokens.Recall(token); known {
+	case err != nil && rule.RecallPods && ctx.Err() == nil:
+		if pod, known := g.cfg.PodTokens.Presume(token); known {
 			return g.callerOfPod(pod, remote)
 		}
 	}

@@ -85,13 +85,16 @@ func (f fakePods) ReviewAgain(ctx context.Context, token string) (podtoken.Pod, 
 	return f.Review(ctx, token)
 }
 
-// Recall accepts tokens by their names.
-func (f fakePods) Recall(token string) (podtoken.Pod, bool) {
+// Presume accepts tokens by their names.
+func (f fakePods) Presume(token string) (podtoken.Pod, bool) {
 	pod, known := f[strings.TrimSuffix(strings.TrimPrefix(token, "eyJ."), ".x")]
 	return pod, known
 }
 
-func (f fakePods) Presume(token string) (podtoken.Pod, bool) { return f.Recall(token) }
+func (f fakePods) Recall(token string) (podtoken.Pod, bool) {
+	pod, known := f.Presume(token)
+	return pod, known && !strings.Contains(token, "unreviewed")
+}
 
 func (fakePods) Refresh(context.Context, string) {}
 

@@ -157,18 +157,18 @@ func unhex(t *testing.T, text string) []byte {
 	return b
 }
 
-// While Kubernetes is unreachable, a pod can renew its lease with a token that was verified before,
-// and nothing else.
+// While Kubernetes is unreachable, a pod can renew its lease and nothing else. A new leader has never reviewed its token.
 func TestLeaseWhileKubernetesIsUnreachable(t *testing.T) {
 	t.Parallel()
 	web := podtoken.Pod{Namespace: "default", Name: "web-0", UID: "uid-1"}
-	h := seeded(t, withLeases, withPods(map[string]podtoken.Pod{"web-away": web}))
+	h := seeded(t, withLeases, withPods(map[string]podtoken.Pod{"web-away": web, "unreviewed-away": web}))
 	h.held("web-0", "uid-1", 1)
 	as := func(name, method, path string) *responseRecorder {
 		return h.do("", method, path, "", bearing(podToken(name)))
 	}
 	const lease = "/v1/allocations/default/web-0/lease"
 	require.Equal(t, http.StatusOK, as("web-away", http.MethodPost, lease).Code)
+	require.Equal(t, http.StatusOK, as("unreviewed-away", http.MethodPost, lease).Code)
 	requireProblem(t, as("stranger-away", http.MethodPost, lease), 503, problem.KubernetesUnavailable, "")
 	requireProblem(t, as("web-away", http.MethodGet, "/v1/allocations/default/web-0"), 503, problem.KubernetesUnavailable, "")
 	requireProblem(t, as("web-away", http.MethodDelete, "/v1/allocations/default/web-0?fence=1"), 503, problem.KubernetesUnavailable, "")
