@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
@@ -14,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
 // refusals merges the refused signing requests that the members have reported. The most frequent come first.
@@ -126,6 +128,9 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. These duties are missed, unless another pod does them."
+		if strings.Contains(r.Detail, podtoken.ErrRefused.Error()+": expired") {
+			it.action = "Check that the pod's kubelet reaches Kubernetes. The pod signs again without a restart once its token is renewed."
+		}
 		if rule.overLimit {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}

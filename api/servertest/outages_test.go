@@ -47,8 +47,13 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		require.Contains(h, items[0].Text, "already miss their duties")
 		require.Contains(h, items[1].Action, "Repair Kubernetes first")
 
-		b = overview.Report{ID: "node-b"}
+		b = overview.Report{ID: "node-b", Refusals: b.Refusals}
+		b.Refusals[0].Detail = "pod token rejected: expired"
 		c.TokenReviews = nil
+		exchange()
+		require.Contains(h, h.needs("signing-failed")[0].Action, "without a restart")
+
+		b.Refusals = nil
 		exchange()
 		h.needs("")
 	})
