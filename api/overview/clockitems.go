@@ -31,7 +31,8 @@ func (s *snapshot) clockItems(m wire.MemberFigures) []item {
 	}
 	return []item{{
 		kind: attention.MemberClock, object: m.ID, title: "The clock of " + m.Name + " differs", grace: memberGrace,
-		text:   withReason("It may be wrong", detail) + " A node with a wrong clock misjudges when tokens and certificates expire.",
-		action: "Compare the clocks of all members' machines with a time server, and correct the wrong one. The node needs no restart.",
+		text: withReason("It may be wrong", detail) + " A node with a wrong clock misjudges slots, and when tokens and certificates expire.",
+		action: "Compare the clocks of all members' machines with a time server, and correct the wrong ones. " +
+			"Until then, release no keystores.",
 	}}
 }
