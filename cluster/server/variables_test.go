@@ -34,6 +34,7 @@ func TestUnknownVariablesAreNamedWithoutTheirValues(t *testing.T) {
 	nearest := map[string]string{
 		"KEYSTEWARD_MAX_DEPOSIT_PER_DAY": "KEYSTEWARD_MAX_DEPOSITS_PER_DAY",
 		"KEYSTEWARD_MAX_EXITS":           "KEYSTEWARD_MAX_EXITS_PER_DAY",
+		"KEYSTEWARD_MAX_KEYS":            "KEYSTEWARD_MAX_KEYS_PER_POD",
 		"KEYSTEWARD_AUDIT_LOG":           "KEYSTEWARD_AUDIT_FILE",
 		"KEYSTEWARD_SIGNER_PORT":         "KEYSTEWARD_SIGNER_ADDR",
 		"keysteward_data-dir":            "KEYSTEWARD_DATA_DIR",

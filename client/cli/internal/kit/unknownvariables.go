@@ -20,19 +20,23 @@ var (
 
 // WarnOfUnknownVariables logs the names in environment that look like ours, but are neither in known nor set a flag of any command.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, environment, known []string) {
-	known = slices.Concat(known, allVariables(cmd.Root()))
+	own := variablesOf(cmd)
+	// Another command's KEYSTEWARD_MAX_KEYS is more likely meant as this one's KEYSTEWARD_MAX_KEYS_PER_POD.
+	others := slices.DeleteFunc(allVariables(cmd.Root()), func(other string) bool {
+		return slices.ContainsFunc(own, func(name string) bool { return strings.HasPrefix(name, other+"_") })
+	})
+	known = slices.Concat(known, own, others)
 	for _, entry := range environment {
 		name := ourVariable.FindString(entry)
 		isKnown := slices.Contains(known, name) && strings.HasPrefix(entry, name+"=")
 		if name == "" || isKnown || serviceLink.MatchString(entry) {
 			continue
 		}
-		log.Warn("unknown environment variable ignored: correct or remove it", "variable", name, "nearest", nearestVariable(cmd, name))
+		log.Warn("unknown environment variable ignored: correct or remove it", "variable", name, "nearest", nearestVariable(own, name))
 	}
 }
 
-func nearestVariable(cmd *cobra.Command, name string) string {
-	own := variablesOf(cmd)
+func nearestVariable(own []string, name string) string {
 	if len(own) == 0 {
 		return ""
 	}
