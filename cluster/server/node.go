@@ -46,7 +46,12 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 }
 
 func (o *nodeOptions) checkElections() error {
+	const shortest = 5 * time.Millisecond // hashicorp/raft accepts nothing shorter.
 	switch {
+	case o.heartbeat != 0 && o.heartbeat < shortest:
+		return fmt.Errorf("--heartbeat-timeout %v: at least %v", o.heartbeat, shortest)
+	case o.lease != 0 && o.lease < shortest:
+		return fmt.Errorf("--lease-timeout %v: at least %v", o.lease, shortest)
 	case o.lease > o.heartbeat:
 		return fmt.Errorf("--lease-timeout %v: at most --heartbeat-timeout, %v", o.lease, o.heartbeat)
 	case o.election != 0 && o.election < o.heartbeat:

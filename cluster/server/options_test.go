@@ -102,6 +102,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"namespaces malformed": {
 			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"}, `--allowed-namespaces "b/c"`,
 		},
+		"short heartbeat":     {[]string{"--heartbeat-timeout", "1ms"}, "--heartbeat-timeout 1ms: at least"},
 		"lease":               {[]string{"--lease-timeout", "1h"}, "--lease-timeout"},
 		"negative drain":      {[]string{"--drain", "-1s"}, "--drain -1s"},
 		"free space":          {[]string{"--min-free-disk", "much"}, "expected a size such as 256Mi"},
