@@ -104,7 +104,7 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
 	it.text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
-		it.text += " If another pod can propose with the key, that one now goes first."
+		it.text += " Another pod with the key now goes first, unless it asks more than 500 ms later."
 	}
 	it.action = "Check that its beacon node is synced and has peers, and that its builder delivers. " +
 		"Pause the pod until then, if the pool's other pods have no fault."

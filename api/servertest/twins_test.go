@@ -127,6 +127,22 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 	})
 }
 
+func TestPodWhoseBlocksAreOrphanedGoesLastWithoutBlame(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w, first, second := newTwinWorld(h)
+		w.beforeSlot = func() {
+			w.network.reorg = slices.ContainsFunc(w.shares.SignedBlocks(), func(b shares.SignedBlock) bool {
+				return b.Slot == w.slot && b.Pod == first.GetName()
+			})
+		}
+		w.run(8)
+		require.True(w, w.resultsOf(first).GoesLast)
+		require.Positive(w, w.resultsOf(second).BlocksLanded)
+		require.Empty(w, w.blamed())
+	})
+}
+
 func TestGoodBlocksEndAnIncident(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
@@ -162,7 +178,6 @@ func TestHealthyPodsAreNeverBlamed(t *testing.T) {
 			day := &ordinaryDay{twinWorld: w, random: rand.New(rand.NewPCG(seed, 0))}
 			w.beforeSlot = day.nextSlot
 			w.run(60)
-			require.Zero(w, w.waits)
 			require.Positive(w, min(day.judged.BlocksLanded, day.judged.Votes, day.judged.SyncDue), "the pods were judged")
 		})
 	}

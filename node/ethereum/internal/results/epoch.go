@@ -28,12 +28,14 @@ type Proposal struct {
 type Outcome uint8
 
 const (
-	// Excused means that the proposal failed for a reason that need not lie with a pod, such as a reorg or a pause.
+	// Excused means that the proposal failed for a reason that does not lie with a pod, such as a pause.
 	Excused Outcome = iota
 	// Landed means that the block is canonical.
 	Landed
 	// Lost means that the chain lacks the block, or the payload that its proposer had to publish.
 	Lost
+	// Doubtful is a loss that the network can explain, such as a reorg. So can a pod that publishes late: it goes last, without blame.
+	Doubtful
 )
 
 // KeyVote is the included attestation of a key.

@@ -21,8 +21,11 @@ func (c Copies) Judge(p Proposal, at time.Time) {
 	for _, r := range c.Signed {
 		r.BlocksSigned++
 	}
+	if p.Outcome == Lost || p.Outcome == Doubtful {
+		c.sendSignersLast()
+	}
 	unreported := p.Outcome == Landed && len(c.Signed) == 0
-	if p.Outcome == Excused || unreported {
+	if p.Outcome == Excused || p.Outcome == Doubtful || unreported {
 		return
 	}
 	for _, r := range c.DidNotAsk {
@@ -33,7 +36,7 @@ func (c Copies) Judge(p Proposal, at time.Time) {
 	}
 	if p.Outcome == Landed {
 		c.land()
-	} else if len(c.Signed) > 0 {
+	} else {
 		c.lose(p.Slot, at)
 	}
 }
@@ -52,7 +55,6 @@ func (c Copies) land() {
 
 func (c Copies) lose(slot uint64, at time.Time) {
 	for _, r := range c.Signed {
-		r.GoesLast = true
 		if at.Before(r.pausedAt) {
 			continue
 		}
@@ -63,9 +65,15 @@ func (c Copies) lose(slot uint64, at time.Time) {
 		r.Lost.Last = at
 		r.Lost.LastSlot = slot
 	}
+}
+
+func (c Copies) sendSignersLast() {
+	for _, r := range c.Signed {
+		r.GoesLast = true
+	}
 	// Of three copies, the untried one is next. Two broken ones would otherwise take turns forever.
 	twins := slices.Concat(c.LostRace, c.DidNotAsk)
-	if slices.ContainsFunc(twins, (*Record).MayGoFirst) {
+	if len(c.Signed) == 0 || slices.ContainsFunc(twins, (*Record).MayGoFirst) {
 		return
 	}
 	for _, r := range twins {

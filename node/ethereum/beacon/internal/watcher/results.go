@@ -109,16 +109,19 @@ func (r *epochRecord) isTroubled(ours map[uint64]*fsmpb.Key) bool {
 	return lost > 1 && 4*lost >= landed+lost
 }
 
-// outcomes says what became of each of our proposals. A block that a reorg has dropped was published, so its pod is excused.
+// outcomes says what became of each of our proposals.
 func (t *tally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Proposal) {
 	troubled := t.isTroubled(ours)
 	for _, p := range t.inOrder() {
 		reorged := slices.ContainsFunc(t.dropped, func(b *beaconapi.Block) bool { return b.Slot == p.Slot })
 		outcome := results.Lost
-		if slices.Contains(t.succeeded, p) {
+		switch {
+		case slices.Contains(t.succeeded, p):
 			outcome = results.Landed
-		} else if troubled || reorged || !p.IsFaultOfPod() || p.Why == WhyBuilder {
+		case !p.IsFaultOfPod(), p.Why == WhyBuilder:
 			outcome = results.Excused
+		case troubled, reorged:
+			outcome = results.Doubtful
 		}
 		list = append(list, results.Proposal{Slot: p.Slot, Key: validator.PublicKey(ours[p.Index].GetPubkey()), Outcome: outcome})
 	}
