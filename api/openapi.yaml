@@ -4316,7 +4316,7 @@ components:
         wrongTarget: {type: integer, format: int64, description: "Those with a wrong target."}
         wrongHead: {type: integer, format: int64, description: "Those with only a wrong head."}
         keysUnused: {type: integer, format: int64, description: "Keys with which only other pods have attested for four epochs."}
-        soleKeys: {type: integer, format: int64, description: "Keys for which it is the only working pod, or the only one without a fault."}
+        soleKeys: {type: integer, format: int64, description: "Keys for which it is the only working pod, or the only one that has no fault and does not go last."}
         keysInUse: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "Keys with which it attested in the last whole epoch. Absent if unknown."}
 
     PoolList:

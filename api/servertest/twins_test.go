@@ -108,7 +108,7 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 			require.Zero(w, w.waits)
 		})
 	}
-	afterLoss("a pause ends the item and keeps the reason", func(w *twinWorld, first, _ *twin) {
+	afterLoss("a pause ends the item and keeps the reason", func(w *twinWorld, first, second *twin) {
 		targets := []*fsmpb.PauseTarget{fsm.PodTarget(first.Pod)}
 		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{Targets: targets, Reason: "test"}}})
 		w.run(3)
@@ -116,6 +116,7 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		w.beforeSlot = func() { require.Empty(w, w.blamed()) }
 		w.run(2)
 		require.Contains(w, w.needs("block-missed")[0].Text, "signed for ns/first")
+		require.Positive(w, w.resultsOf(second).SoleKeys, "no block has shown that the repair worked")
 		require.True(w, w.resultsOf(first).GoesLast)
 	})
 	withTwins(t, "a lost payload counts too", func(w *twinWorld, first, _ *twin) {

@@ -117,7 +117,7 @@ func (t *tracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator
 	}
 	for _, seat := range table.responsible(key) {
 		other := t.healthy(view, table.ready[seat])
-		if other != nil && other.signing && !other.results.SkipsBlocks() && other.keys[key].servesIn(epoch) {
+		if other != nil && other.signing && other.results.MayGoFirst() && other.keys[key].servesIn(epoch) {
 			return true
 		}
 	}

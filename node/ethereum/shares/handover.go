@@ -33,8 +33,12 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 	if now.Sub(t.began) < leastSilence+t.slot {
 		return h
 	}
+	// A leaving pod needs only one successor, which must not be worse at proposing.
+	needsProposer := !isReady(m) && !t.pod(m, now).results.FailsProposals()
 	for i, other := range table.ready {
-		h.healthy[i] = t.healthy(view, other)
+		if p := t.healthy(view, other); p != nil && (!needsProposer || !p.results.FailsProposals()) {
+			h.healthy[i] = p
+		}
 	}
 	return h
 }

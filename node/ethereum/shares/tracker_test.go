@@ -103,6 +103,27 @@ func TestFailedPodProposesIfNoOtherCan(t *testing.T) {
 	require.NoError(t, w.check(w.pods[0], w.pods[0].anyKey(), Block))
 }
 
+func TestFailedPodProposesIfTheOtherLosesBlocks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	w.pods[0].broken = true
+	w.run(3)
+	w.tracker.pods[idOf(w.pods[1].pod)].results.GoesLast = true
+	require.NoError(t, w.check(w.pods[0], w.pods[0].anyKey(), Block))
+}
+
+func TestLeavingPodWaitsForOneThatProposes(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 1
+	w.pods[0].state = Leaving
+	w.run(1)
+	require.False(t, w.pods[0].share.Covered)
+	w.join()
+	w.run(3)
+	require.True(t, w.pods[0].share.Covered)
+}
+
 func TestNoPodFailsWhileNoPodWorks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

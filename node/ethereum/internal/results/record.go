@@ -57,9 +57,12 @@ func (r *Record) SkipsBlocks() bool { return r.SkippedBlocks >= skippedBlocks }
 // SkipsSync reports whether the pod is known to leave out sync committee messages.
 func (r *Record) SkipsSync() bool { return r.SkippedSync >= skippedSyncEpochs }
 
+// FailsProposals reports whether the pod is known to lose or to skip blocks.
+func (r *Record) FailsProposals() bool { return r.Lost.Count > 0 || r.SkipsBlocks() }
+
 // IsSound reports whether nothing speaks against the pod's work with the keys that it uses.
 func (r *Record) IsSound() bool {
-	return r.Lost.Count == 0 && !r.SkipsBlocks() && !r.SkipsSync() && !r.WrongVotes.IsFault()
+	return !r.GoesLast && !r.FailsProposals() && !r.SkipsSync() && !r.WrongVotes.IsFault()
 }
 
 // Faults returns the pod's faults as the API names them, the worst first.
