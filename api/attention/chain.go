@@ -46,7 +46,7 @@ var (
 		code: "proposals-failing", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
 		when:  "a pool lost three blocks or payloads within an hour, or two in a row",
-		notes: []string{"Losses no longer count once five good blocks in a row have followed them."},
+		notes: []string{"Five good blocks in a row end the item. At the next loss, all losses of the hour count again."},
 	})
 	ForkUnknown = declare(Kind{
 		code: "fork-unknown", severity: critical, area: wire.AreaKeys,

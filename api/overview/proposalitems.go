@@ -163,12 +163,11 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 	return append(items, s.failingPoolItems(inHour, chain.Streaks)...)
 }
 
-// hasRecoveredFrom reports whether enough good blocks have followed a failed proposal to end its incident.
+// hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the next failure it counts again, or a pool
+// could lose every sixth block without an alarm.
 func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
-	if streak, failing := chain.Streaks[p.Pool]; failing {
-		return p.At.Before(streak.Began)
-	}
-	return p.At.Before(chain.Ended)
+	_, failing := chain.Streaks[p.Pool]
+	return !failing && p.At.Before(chain.Ended)
 }
 
 func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]beacon.Streak) (items []item) {

@@ -155,9 +155,6 @@ func TestGoodBlocksEndAnIncident(t *testing.T) {
 		w.run(5)
 		w.needs("block-missed")
 		w.during(&w.publishes, false)
-		w.needs("block-missed")
-		w.during(&w.publishes, false)
-		w.during(&w.publishes, false)
 		w.needs("proposals-failing block-missed")
 	})
 }

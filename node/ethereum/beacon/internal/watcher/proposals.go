@@ -16,12 +16,11 @@ import (
 type Streak struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
-	// Began is the first failure since the pool last recovered. Landed counts the successes since the last failure.
-	Began  time.Time `json:"began,omitzero"`
-	Landed int       `json:"landed,omitempty"`
+	// Landed counts the successes since the last failure.
+	Landed int `json:"landed,omitempty"`
 }
 
-// recoveryBlocks is the number of successes in a row after which a pool's earlier failures no longer count.
+// recoveryBlocks is the number of successes in a row after which a pool has recovered.
 const recoveryBlocks = 5
 
 // IsFaultOfPod reports whether a failed proposal counts against the validator clients of its pool.
@@ -95,11 +94,11 @@ func (t *proposalTally) streaksAfter(before map[string]Streak) map[string]Streak
 		streak, failing := streaks[p.Pool]
 		switch succeeded := slices.Contains(t.succeeded, p); {
 		case succeeded && failing && streak.Landed+1 < recoveryBlocks:
-			streaks[p.Pool] = Streak{Last: streak.Last, Began: streak.Began, Landed: streak.Landed + 1}
+			streaks[p.Pool] = Streak{Last: streak.Last, Landed: streak.Landed + 1}
 		case succeeded:
 			delete(streaks, p.Pool)
 		case p.IsFaultOfPod():
-			streaks[p.Pool] = Streak{Count: streak.Count + 1, Last: p.At, Began: cmp.Or(streak.Began, p.At)}
+			streaks[p.Pool] = Streak{Count: streak.Count + 1, Last: p.At}
 		}
 	}
 	for len(streaks) > maxProposals {
