@@ -3670,7 +3670,7 @@ type PodResults struct {
 	// Since When the pod joined or the leader changed. All counts begin then.
 	Since time.Time `json:"since"`
 
-	// SoleKeys Keys for which it is the only working pod, or the only one without a fault.
+	// SoleKeys Keys for which it is the only working pod, or the only one that has no fault and does not go last.
 	SoleKeys int64 `json:"soleKeys,omitempty,omitzero"`
 
 	// SyncAsked Those for which it asked.
