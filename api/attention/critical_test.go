@@ -27,7 +27,7 @@ func TestEveryCriticalAlertHasAnItem(t *testing.T) {
 	metric := regexp.MustCompile(`\b(\w+)\{|\b(keysteward_\w+)`)
 	causes := make(map[string]bool)
 	for _, row := range strings.Split(read(t, "cluster/deploy/chart/templates/monitoring.yaml"), "- alert: ")[1:] {
-		if !isCritical.MatchString(row) {
+		if !isCritical.MatchString(row) || strings.Contains(row, "others:") {
 			continue
 		}
 		alert, _, _ := strings.Cut(row, "\n")

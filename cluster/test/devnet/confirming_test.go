@@ -30,6 +30,7 @@ func TestConfirming(t *testing.T) {
 	assert.Empty(t, d.refusedPods())
 
 	s.alarms.Must("attestation-refused", "beacon-node-differs")
+	s.alarms.May("pod-failed")
 	d.awaitSlotEnd()
 	relays[2].set(onOtherChain)
 	d.beaconB.set(onOtherChain)

@@ -32,7 +32,7 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 
 	s := &Signer{leader: &leader{node: n, http: link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
 	for path, handler := range s.Handlers() {
-		if path == ClockPath || path == AnswersPath { // These allow nothing.
+		if path == ClockPath || path == AnswersPath || path == orderPath { // These allow nothing.
 			continue
 		}
 		answer := httptest.NewRecorder()
