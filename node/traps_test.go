@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -186,13 +187,12 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 	})
 }
 
-// After a leadership transfer that hangs, the library's leader rejects all proposals, even after a new
-// election. The node stops such a leader and reports the reason.
+// While a transfer hangs, the library refuses all entries, even after the node has lost leadership and won it again.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(m *member) {
-			m.cfg.CommitTimeout = time.Second
+			m.cfg.CommitTimeout = 2 * time.Second
 			m.cfg.rpcTimeout = time.Minute
 		})
 		old := c.leader()
@@ -215,25 +215,32 @@ func TestTrapTransferThatHangs(t *testing.T) {
 			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
 		})
 		// It loses leadership and is elected again.
+		lostIn := old.raft.CurrentTerm()
 		c.wires.Set(old.address, third.address, true)
 		c.wires.Set(third.address, old.address, true)
 		eventually(t, "it has lost", func() bool { return old.raft.State() != raft.Leader })
 		c.wires.Set(old.address, third.address, false)
 		c.wires.Set(third.address, old.address, false)
-		eventually(t, "it has won, and gives up", func() bool {
+		eventually(t, "it has won, and begins a session", func() bool {
 			if third.raft.State() == raft.Leader {
 				_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).Error()
 			}
-			select {
-			case err := <-old.Failed():
-				require.ErrorIs(t, err, raft.ErrLeadershipTransferInProgress)
-				return true
-			default:
-				return false
-			}
+			session := old.session.Load()
+			return session != nil && session.term > lostIn
 		})
-		require.Nil(t, old.session.Load(), "it leads nobody")
+		require.Empty(t, old.Failed())
 		_ = <-hangs //nolint:staticcheck // of an error, which would have to be looked at
+	})
+}
+
+func TestLeaderWhoseTransferNeverEndsGivesUp(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		leader := newCluster(t, 1, func(m *member) { m.cfg.CommitTimeout = time.Second }).leader()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := leader.commit(ctx, "session", func() error { return raft.ErrLeadershipTransferInProgress })
+		require.ErrorIs(t, err, raft.ErrLeadershipTransferInProgress)
 	})
 }
 
