@@ -15,7 +15,7 @@ const (
 	probeAfter      = 20 * time.Second
 	probeAgainAfter = 2 * time.Second
 	// probeToken is rejected by Kubernetes, which shows that reviews work.
-	probeToken = "keysteward-probe" //nolint:gosec // no credential
+	probeToken = "keysteward-probe"
 	// maxFailures is how many answered reviews in a row end any outage.
 	maxFailures = 5
 	// unusedAfter is longer than an epoch, in which every validator signs.
