@@ -126,14 +126,26 @@ var testSeed = sync.OnceValue(func() *validator.Seed {
 func pubkeys(first uint64, n int) [][]byte {
 	keys := make([][]byte, n)
 	for i := range keys {
-		k, err := testSeed().SigningKey(first + uint64(i))
-		if err != nil {
-			panic(err)
-		}
-		public := k.PublicKey()
+		public := testPublicKey(first + uint64(i))
 		keys[i] = public[:]
 	}
 	return keys
+}
+
+// derivedKeys has the public keys of testSeed by index, because a derivation takes milliseconds.
+var derivedKeys sync.Map
+
+func testPublicKey(index uint64) validator.PublicKey {
+	if known, found := derivedKeys.Load(index); found {
+		return known.(validator.PublicKey)
+	}
+	secret, err := testSeed().SigningKey(index)
+	if err != nil {
+		panic(err)
+	}
+	public := secret.PublicKey()
+	derivedKeys.Store(index, public)
+	return public
 }
 
 func (n *fakeNode) installSeed(fingerprint string) error {

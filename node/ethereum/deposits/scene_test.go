@@ -2,6 +2,7 @@ package deposits
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"math/big"
@@ -42,16 +43,15 @@ func cachedPublicKeys(ctx context.Context, seed *validator.Seed, indexes []uint6
 	cache := ofSeed.(*sync.Map)
 	pubkeys := make([][]byte, len(indexes))
 	for i, index := range indexes {
-		pubkey, known := cache.Load(index)
-		if !known {
-			derived, err := publicKeys(ctx, seed, []uint64{index})
-			if err != nil {
-				return nil, err
-			}
-			pubkey = derived[0]
-			cache.Store(index, pubkey)
+		// Parallel tests search the same indexes at the same time, so one waits for the other's derivation.
+		once, _ := cache.LoadOrStore(index, sync.OnceValues(func() ([][]byte, error) {
+			return publicKeys(context.WithoutCancel(ctx), seed, []uint64{index})
+		}))
+		derived, err := once.(func() ([][]byte, error))()
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
 		}
-		pubkeys[i] = bytes.Clone(pubkey.([]byte))
+		pubkeys[i] = bytes.Clone(derived[0])
 	}
 	return pubkeys, ctx.Err()
 }
