@@ -55,10 +55,12 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, test-clients, model, elections, chaos-broken
-	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e test-clients model elections chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): all upgrades, chaos for DURATION (30m), crash, fuzz, e2e, test-clients, model, elections, chaos-broken
+	@$(MAKE) --no-print-directory -j1 test-more STEPS=upgrades chaos crash fuzz e2e test-clients model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
+lint: export GOGC = 400
+lint: export GOMEMLIMIT = 4GiB
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS, Windows and without cgo
 	@scripts/source/shellcheck
 	@scripts/source/generate --check

@@ -19,7 +19,11 @@ jobs:
   test:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [test, lint, integration, race]
     # .ci/run needs root on Debian, and creates namespaces and loop devices.
     container:
       image: buildpack-deps:bookworm
@@ -33,14 +37,17 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+          cache: false # The jobs compile different things, so each has its own cache.
       - uses: actions/cache@v4
         with:
-          path: ~/.cache/keysteward/tools
-          key: tools-${{ hashFiles('go.mod', 'scripts/tools/**') }}
-          restore-keys: tools-
+          path: |
+            ~/.cache/keysteward/tools
+            ~/.cache/go-build
+          key: tools-${{ matrix.job }}-${{ hashFiles('go.mod', 'scripts/tools/**', 'cluster/test/upgrade/cluster_test.go') }}
+          restore-keys: tools-${{ matrix.job }}-
       - name: Own the files, which tests write from a user namespace
         run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.job }}
 
   vulnerabilities:
     runs-on: ubuntu-24.04

@@ -20,7 +20,6 @@ import (
 // keys.
 func TestAuditRecordsOfAllNodes(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, filepath.Join(dir, "cluster")).up()
 	_, err := l.keysteward("allocate", "--pod", "audited", "--keys", "2", "--out", filepath.Join(dir, "keys"), "--layout", "teku")

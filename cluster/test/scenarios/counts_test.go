@@ -41,7 +41,6 @@ func factsOf(key wire.Key) keyFacts {
 
 func TestAllListsAgreeOnEveryKindOfKey(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	l := launch(t, t.TempDir(), "--examples", "3", "--validators", "1", "--shared", "3", "--node-flag=--rest-after-proof=1h").up()
 	l.addKeysWithoutPods()
 	counts := map[string]int64{"held": 4, "shared": 6, "resting": 4, "offered": 2, "retired": 1, "free": 1}

@@ -28,7 +28,6 @@ func (l *launcherProcess) verify() string {
 // the account gets ether.
 func TestFundingAccountIsEmptyAndRefilled(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--funding-eth", "70", "--examples", "1").up()
 	require.Contains(t, l.verify(), "2 DepositEvents for the cluster's keys, 64000000000 gwei paid by its accounts")

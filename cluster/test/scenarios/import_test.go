@@ -19,7 +19,6 @@ import (
 // confirmation, and are then allocated with the same secrets.
 func TestKeysAreImported(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	old := launch(t, t.TempDir()).up()
 	exported := filepath.Join(old.dir, "pods", "brought")
 	_, err := old.keysteward("allocate", "--pod", "brought", "--keys", "3", "--out", exported, "--layout", "teku")

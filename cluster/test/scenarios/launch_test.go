@@ -23,20 +23,10 @@ import (
 
 // This file starts the processes of end-to-end tests: real binaries on free ports.
 
-// slots limits concurrent clusters, because elections fail without enough CPU time.
-var slots = make(chan struct{}, 2)
-
 // binaries returns the paths of keysteward and keysteward-local.
 func binaries(t *testing.T) (keysteward, launcher string) {
 	t.Helper()
 	return programs.Path(t, "keysteward"), programs.Path(t, "keysteward-local")
-}
-
-// takeSlot waits until this test may run a cluster.
-func takeSlot(t *testing.T) {
-	t.Helper()
-	slots <- struct{}{}
-	t.Cleanup(func() { <-slots })
 }
 
 // launcherProcess is a running keysteward-local.

@@ -22,7 +22,6 @@ import (
 
 func TestNewClusterGivesEachPodItsOwnKeys(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := filepath.Join(t.TempDir(), "a folder") // paths with spaces must be quoted in printed commands
 	layouts := keystore.Layouts()
 	l := launch(t, dir, "--examples", strconv.Itoa(len(layouts))).up()
@@ -115,7 +114,6 @@ func runPrintedCommand(t *testing.T, text, title string) string {
 
 func TestRestartChangesNothing(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--examples", "2").up()
 	before := l.assignments()
@@ -197,7 +195,6 @@ func failedLaunch(t *testing.T, dir string, args ...string) string {
 
 func TestProcessesEndWhenTheLauncherIsKilled(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--examples", "1").up()
 	before := l.assignments()
@@ -220,7 +217,6 @@ func TestProcessesEndWhenTheLauncherIsKilled(t *testing.T) {
 // A launcher that restarts without examples suggests a command for a pod without keys.
 func TestSuggestedPodHasNoKeys(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--nodes", "1", "--examples", "1").up()
 	elsewhere := filepath.Join(t.TempDir(), "keys")
@@ -237,7 +233,6 @@ func TestSuggestedPodHasNoKeys(t *testing.T) {
 
 func TestReleasedExampleStaysReleasedAfterARestart(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--nodes", "1", "--examples", "1").up()
 	_, err := l.keysteward("release", "--pod", "validator-0")
@@ -252,7 +247,6 @@ func TestReleasedExampleStaysReleasedAfterARestart(t *testing.T) {
 
 func TestOnceStopsAutomatically(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--nodes", "1", "--examples", "1", "--once")
 	require.Zero(t, l.waitExit(), "%s", l.out)
@@ -271,7 +265,6 @@ func TestInterruptedStartLeavesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			takeSlot(t)
 			l := launch(t, t.TempDir(), c.args...)
 			l.await("3 nodes")
 			l.signal(syscall.SIGTERM)

@@ -18,7 +18,6 @@ import (
 
 func TestLeaderIsKilledDuringDeposits(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir).up()
 	const (

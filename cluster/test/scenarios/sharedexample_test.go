@@ -28,7 +28,6 @@ const (
 
 func TestExampleValidatorsShareAPool(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	l := launch(t, t.TempDir(), "--shared", "3").up()
 	config := client.Config{TokenFile: l.file().AdminTokenFile}
 	for _, n := range l.file().Nodes {

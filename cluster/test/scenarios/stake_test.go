@@ -15,7 +15,6 @@ import (
 // The development chain has the real system contracts, but no beacon chain.
 func TestLifeOfAStake(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir).up()
 	must := func(args ...string) string {

@@ -25,7 +25,6 @@ func withTLS(o *local.NodesOptions) { o.TLS = true }
 // newLauncher returns a launcher with secrets and a running chain. Its nodes are not started yet.
 func newLauncher(t *testing.T, nodes int, options ...func(*local.NodesOptions)) *launcher {
 	t.Helper()
-	takeSlot(t)
 	l := openLauncher(t, nodes, options...)
 	require.NoError(t, l.StartChain(t.Context()))
 	return l

@@ -72,7 +72,6 @@ func TestNewUserInATerminal(t *testing.T) {
 		_, noFile := os.Stat(program)
 		require.True(t, notInPath == nil || noFile == nil, "%s is missing: make test-more installs it", program)
 	}
-	takeSlot(t)
 	l := launch(t, t.TempDir(), "--context", "local", "--examples", "1", "--funding-eth", "100").up()
 	status := openTerminal(t, l, "bash --norc")
 	user := openTerminal(t, l, "bash --norc")

@@ -31,7 +31,6 @@ import (
 // runs, and starts a node that must not be able to join.
 func TestClusterOverTLS(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	dir := t.TempDir()
 	l := launch(t, dir, "--tls").up()
 	file := l.file()

@@ -72,7 +72,6 @@ keysteward clouds delete shop blog
 // live. Only the second run ends with the clean-up.
 func TestTour(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	root, err := programs.Root()
 	require.NoError(t, err)
 	page := readText(t, filepath.Join(root, "docs/start/getting-started.md"))

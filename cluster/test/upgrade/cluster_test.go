@@ -5,9 +5,11 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,7 +60,22 @@ func (r release) keepsRevocations() bool { return r.level >= 9 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()
-	for _, r := range releases {
+	forEach(t, releases, test)
+}
+
+var allReleases = flag.Bool("all-releases", false, "run the programs of all releases, not only of the first and the last two")
+
+// releasesToRun returns the releases whose programs are built and run. The data of all releases is always opened.
+func releasesToRun() []release {
+	if *allReleases {
+		return releases
+	}
+	return slices.Concat(releases[:1], releases[len(releases)-2:])
+}
+
+func forEach(t *testing.T, some []release, test func(*testing.T, release)) {
+	t.Helper()
+	for _, r := range some {
 		t.Run(r.name(), func(t *testing.T) {
 			t.Parallel()
 			test(t, r)

@@ -208,7 +208,7 @@ func (r *rolling) makeNewVersionLead(old int) {
 // feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, upgradeNodeByNode)
+	forEach(t, releasesToRun(), upgradeNodeByNode)
 }
 
 func upgradeNodeByNode(t *testing.T, from release) {
