@@ -1,7 +1,7 @@
 // Package httpserver is the HTTP server of the API. The method serve in route.go takes each request through these steps:
-// authorization (package access), query parameters (query.go), the choice of node and state (servedby.go), the handler of
-// its [Route], and the answer. errors.go converts all errors to problems. Handlers propose commands with their [Call], which
-// adds the caller for the audit log.
+// authorization (package access), query parameters (query.go), the choice of node (redirect.go) and state (reads.go), the
+// handler of its [Route], and the answer. errors.go converts all errors to problems. Handlers propose commands with their
+// [Call], which adds the caller for the audit log.
 package httpserver
 
 import (

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/keysteward/keysteward/node"
 )
 
 // run serves until the context ends or the node fails. Then it shuts down in this order: it rejects new work, transfers
@@ -46,28 +44,6 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 		err = errors.Join(first, err)
 	}
 	return errors.Join(failure, err)
-}
-
-func (c *components) controllers() []node.Controller {
-	//nolint:gocritic // used once
-	list := append(c.optionalControllers, c.sealer.Controller(),
-		node.OnOwnNetwork(node.ControllerFunc("deposits", func(ctx context.Context, s *node.Session) error {
-			return c.deposits.Run(ctx, s)
-		})))
-	for _, d := range c.beaconControllers {
-		list = append(list, node.OnOwnNetwork(d))
-	}
-	if !c.withoutClouds {
-		list = append(list, node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
-			return c.clouds.Run(ctx, s)
-		})))
-	}
-	if c.signer != nil {
-		list = append(list, node.OnOwnNetwork(node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error {
-			return c.signer.TrackPods(ctx, s)
-		})))
-	}
-	return append(list, c.podControllers()...)
 }
 
 // background returns the functions that run on every node, whether or not it is the leader.

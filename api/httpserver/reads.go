@@ -3,30 +3,11 @@ package httpserver
 import (
 	"context"
 	"errors"
-	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node"
-)
-
-// servedBy selects the node that answers a route, and the state that it uses.
-type servedBy int
-
-const (
-	// OnLeader routes run on the leader. They make changes, or read data that only the leader has.
-	OnLeader servedBy = iota + 1
-	// Reads marks routes whose reads are linearizable by default. The caller can ask for a stale read instead.
-	Reads
-	// StaleReads routes answer from possibly stale state by default. The caller can ask for a linearizable read instead.
-	StaleReads
-	// LocalState routes run on any node, and use that node's own state.
-	LocalState
-	// WithoutState routes run on any node. Their Call.View is nil.
-	WithoutState
 )
 
 // These are the names of the query parameter and the response headers of reads.
@@ -38,37 +19,6 @@ const (
 
 // barrierTimeout is how long a read waits for this node to confirm that it is still the leader.
 const barrierTimeout = 10 * time.Second
-
-// prepareRead checks that this node can answer the request, and sets c.View if the route reads the state.
-func (c *Call) prepareRead(by servedBy) error {
-	switch by {
-	case OnLeader:
-		if !c.leads() {
-			return node.ErrNotLeader
-		}
-		return nil
-	case Reads:
-		return c.read("linearizable")
-	case StaleReads:
-		return c.read("stale")
-	case LocalState:
-		c.readStale()
-		return nil
-	case WithoutState:
-		return nil
-	}
-	return errors.New("route without servedBy")
-}
-
-// leads reports whether this node is the leader. During an election it waits for the result, which is faster than making the
-// client retry.
-func (c *Call) leads() bool {
-	if c.Node().Leads() {
-		return true
-	}
-	c.Node().AwaitLeader(c.Context())
-	return c.Node().Leads()
-}
 
 func (c *Call) read(byDefault string) error {
 	consistency := byDefault
@@ -129,21 +79,4 @@ func (c *Call) confirm(barrier func(Node, context.Context) error) error {
 		return problem.New(problem.NoLeader, "this node could not confirm its leadership within %s", barrierTimeout)
 	}
 	return err
-}
-
-// redirectToLeader returns a redirect to the leader, or a "no leader" problem if no leader is ready.
-func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
-	st := s.cfg.Node.Status()
-	switch {
-	case st.LeaderID == "" && st.ElectedID != "" && !st.IsLeader:
-		return problem.New(problem.NoLeader, "node %s was elected but has no leadership session: see its /readyz", st.ElectedID)
-	case st.IsLeader || st.LeaderID == "" || st.LeaderID == st.NodeID:
-		return problem.New(problem.NoLeader, "no leader is ready")
-	case st.LeaderAPI == "":
-		return problem.New(problem.NoLeader, "leader %s has not announced its API address yet", st.LeaderID)
-	}
-	p := problem.New(problem.NotLeader, "the leader is node %s: repeat the request at the URL in Location, "+
-		"or avoid the redirect with the header %s: true", st.LeaderID, wire.ForwardHeader)
-	p.Location = st.LeaderAPI + r.URL.RequestURI()
-	return p
 }
