@@ -12,7 +12,7 @@ const CommitsCheck = "commits"
 // leader that commits nothing.
 const commitTimeouts = 10
 
-// WritesCommit returns the check [CommitsCheck]. It judges by the result, whatever the cause. The leader says how long its entries have
+// WritesCommit returns the check [CommitsCheck]. It fails if writes stall, for any cause. The leader says how long its entries have
 // waited. Every leader also writes a tick in each TickInterval, so a node that applies nothing for longer fails without being told.
 func (n *Node) WritesCommit() Check {
 	limit := commitTimeouts * n.cfg.HeartbeatTimeout

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Alarms judges the attention items that a scenario raises at any time. The zero value allows none. It is safe for concurrent
+// Alarms checks the attention items that a scenario raises at any time. The zero value allows none. It is safe for concurrent
 // use.
 type Alarms struct {
 	mu        sync.Mutex

@@ -11,7 +11,7 @@ import (
 )
 
 // blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will burn such deposits. A custom
-// network may never get that fork, so there the item needs a sign of one.
+// network may never get that fork, so there the item needs evidence of one.
 func (s *snapshot) blsDepositItems(view *fsm.View, cfg Config) []item {
 	isUnknown := func(f beacon.Fork) bool { return f.Name != "" && !f.IsKnown() }
 	held := waiting.Code(view.DepositStatus().GetCode()) == waiting.BLSCredentials

@@ -16,7 +16,7 @@ import (
 // This file decides whether one node's answer counts as the cluster's. A refusal is final, because some guards are each member's
 // own: each asks its own beacon nodes. Asking on after a refusal would find the one member that cannot see the danger.
 
-// ownReasons has the exceptions: the refusals of a node that has not judged the message, and may have other tokens or flags than the
+// ownReasons has the exceptions: the refusals of a node that has not checked the message, and may have other tokens or flags than the
 // rest. Such a refusal is returned only if the other nodes have nothing better. A reason that is not listed is final.
 var ownReasons = []string{
 	// The node does not know the caller.

@@ -23,8 +23,8 @@ const (
 	settleTime = 90 * time.Second
 	// compareTime is the limit until the members have compared their running hashes.
 	compareTime = time.Minute
-	// judgeTime limits Porcupine.
-	judgeTime = 2 * time.Minute
+	// linearizabilityTime limits Porcupine.
+	linearizabilityTime = 2 * time.Minute
 )
 
 var errUnsettled = overdue("nodes and chain do not become consistent")
@@ -46,9 +46,9 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 // auditClients checks what the clients have observed. It needs no running node.
 func (w *workload) auditClients() []string {
 	ops := w.rec.Ops()
-	illegal, decided := history.Linearizable(ops, judgeTime, filepath.Join(w.cluster.dir, "history.html"))
+	illegal, decided := history.Linearizable(ops, linearizabilityTime, filepath.Join(w.cluster.dir, "history.html"))
 	if !decided {
-		w.cluster.referee.doubt(fmt.Sprintf("no result within %v for the linearizability of %d operations", judgeTime, len(ops)))
+		w.cluster.referee.doubt(fmt.Sprintf("no result within %v for the linearizability of %d operations", linearizabilityTime, len(ops)))
 	}
 	found := slices.Concat(w.signing.Found(), w.validators.violations(w.signing, w.rec.Now()), history.CheckReads(ops), illegal)
 	if n := w.seen.internal.Load(); n > 0 {
@@ -63,7 +63,7 @@ func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload
 	if err != nil {
 		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
 	}
-	unsettled, said := s.awaitConsistent(ctx, patience, w.owners.misjudged)
+	unsettled, said := s.awaitConsistent(ctx, patience, w.owners.mismatches)
 	// A state that still changes proves nothing by differing from what is read later.
 	settled := len(unsettled) == 0
 	found := s.referee.blameDelay(unsettled...)
@@ -127,7 +127,7 @@ func dump(w *workload, dir string) error {
 
 // awaitConsistent waits until all nodes have the same state and the chain agrees. It returns the
 // remaining differences and the state of the first node.
-func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration, more ...judge) (found []string, said nodeState) {
+func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration, more ...comparison) (found []string, said nodeState) {
 	err := await.For(ctx, patience, errUnsettled, func() bool {
 		found, said = s.compareNodes(ctx, more...)
 		return len(found) == 0
@@ -138,11 +138,11 @@ func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duratio
 	return found, said
 }
 
-// judge returns differences between the chain and a node.
-type judge func(*ledger.Ledger, nodeState) []string
+// comparison returns differences between the chain and a node.
+type comparison func(*ledger.Ledger, nodeState) []string
 
 // compareNodes compares the nodes with each other, and with the chain.
-func (s *testCluster) compareNodes(ctx context.Context, more ...judge) (found []string, first nodeState) {
+func (s *testCluster) compareNodes(ctx context.Context, more ...comparison) (found []string, first nodeState) {
 	for i, api := range s.Nodes.APIs() {
 		said, err := s.state(ctx, api)
 		if err != nil {

@@ -264,8 +264,8 @@ func (o *owners) overpaid(chain *ledger.Ledger) []string {
 	return append(found, summary(o.found)...)
 }
 
-// misjudged compares a node's keys, and the pods that have them, with the chain.
-func (o *owners) misjudged(chain *ledger.Ledger, said nodeState) []string {
+// mismatches compares a node's keys, and the pods that have them, with the chain.
+func (o *owners) mismatches(chain *ledger.Ledger, said nodeState) []string {
 	var wrong []string
 	for _, a := range slices.Concat(said.Allocations, said.Shares) {
 		for _, key := range a.Keys {
@@ -274,7 +274,7 @@ func (o *owners) misjudged(chain *ledger.Ledger, said nodeState) []string {
 			}
 		}
 	}
-	return append(summary(wrong), summary(chain.Misjudged(said.Keys, o.offered()))...)
+	return append(summary(wrong), summary(chain.Mismatches(said.Keys, o.offered()))...)
 }
 
 // poolFigures counts the keys of named pools by state.

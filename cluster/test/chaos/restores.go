@@ -182,7 +182,7 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 		}
 		found = []string{fmt.Sprint(err)}
 		if err == nil {
-			found = x.clients.owners.misjudged(chain, said)
+			found = x.clients.owners.mismatches(chain, said)
 		}
 		return len(found) == 0
 	})

@@ -82,7 +82,7 @@ func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beacona
 	return effectOfConsolidation(ctx, c, r, v, epoch)
 }
 
-// effectOfWithdrawal judges a partial withdrawal. age is the number of epochs since its transaction was included.
+// effectOfWithdrawal evaluates a partial withdrawal. age is the number of epochs since its transaction was included.
 func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
 	rules, err := readRules(ctx, c)
 	if err == nil {
@@ -99,7 +99,7 @@ func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *
 	return verdict(ignored, "nothing more waits to be withdrawn; the validator is %s with %d gwei", v.Status, v.BalanceGwei), nil
 }
 
-// effectOfConsolidation judges a consolidation whose source validator has an exit epoch.
+// effectOfConsolidation evaluates a consolidation whose source validator has an exit epoch.
 func effectOfConsolidation(ctx context.Context, c *beaconapi.Client, r Request, source *Validator, epoch uint64) (Verdict, error) {
 	target, err := readValidator(ctx, c, validator.PublicKey(r.GetOperation().GetTarget()))
 	if err != nil || target == nil {

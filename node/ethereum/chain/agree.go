@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// disagreement returns a reason to wait if the clients are on different chains. An unreachable client is judged by the last
+// disagreement returns a reason to wait if the clients are on different chains. An unreachable client is compared by the last
 // response that it gave.
 func (s *Clients) disagreement() *waiting.Reason {
 	for _, what := range []struct {

@@ -64,9 +64,9 @@ type Controller struct {
 	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values from the last lookup: the
 	// number of the final block, and the number of keys that were waiting for an external payer's deposit.
 	offersChecked [2]uint64
-	// judgedAt is the block that was final when judgeChanges last asked for the results of stake changes.
-	judgedAt  uint64
-	laterFork laterFork
+	// verdictsAt is the block that was final when recordVerdicts last asked for the results of stake changes.
+	verdictsAt uint64
+	laterFork  laterFork
 	// includedLogged prevents repeated "deposit included" log lines. A key is removed when its deposit is final.
 	includedLogged map[validator.PublicKey]bool
 }
@@ -225,7 +225,7 @@ func (p *pass) steps() []func(context.Context) error {
 	}
 	return []func(context.Context) error{
 		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
-		p.stopAtUnknownFork, p.signChanges, p.judgeChanges,
+		p.stopAtUnknownFork, p.signChanges, p.recordVerdicts,
 		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.watchOffers, p.recordFinal, p.sign,
 		p.send, p.noteCaughtUp,
 	}

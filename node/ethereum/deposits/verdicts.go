@@ -19,16 +19,16 @@ import (
 // Its value is zero while the queue is empty.
 const queueTailSlot = "0x3"
 
-// judgeChanges records what the beacon chain did with finalized withdrawal, exit and consolidation requests. It asks the
+// recordVerdicts records what the beacon chain did with finalized withdrawal, exit and consolidation requests. It asks the
 // beacon node once per final block. If the beacon node fails, deposits continue.
-func (p *pass) judgeChanges(ctx context.Context) error {
+func (p *pass) recordVerdicts(ctx context.Context) error {
 	awaited := slices.Collect(p.session.View().AwaitedStakeChanges())
-	if len(awaited) == 0 || !p.chain.HasFinal || p.chain.Final == p.judgedAt {
+	if len(awaited) == 0 || !p.chain.HasFinal || p.chain.Final == p.verdictsAt {
 		return nil
 	}
-	p.judgedAt = p.chain.Final
+	p.verdictsAt = p.chain.Final
 	for _, s := range awaited {
-		verdict, err := p.judge(ctx, s)
+		verdict, err := p.verdictOf(ctx, s)
 		if err != nil {
 			p.log.Warn("cannot check stake change on the beacon chain", "id", s.GetId(), "reason", err)
 			return nil
@@ -47,7 +47,7 @@ func (p *pass) judgeChanges(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
+func (p *pass) verdictOf(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
 	if p.cfg.Judge == nil || !p.onChain(s) {
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
 	}

@@ -49,7 +49,7 @@ func (s *Shares) RecordChain(e *results.Epoch) {
 	t.chainNext = e.Number + 1
 	t.changes++
 	for _, proposal := range e.Proposals {
-		t.copiesOf(proposal).Judge(proposal, t.timeOf(proposal.Slot))
+		t.copiesOf(proposal).Add(proposal, t.timeOf(proposal.Slot))
 	}
 	last := map[podID]bool{}
 	for id, p := range t.pods {
@@ -110,7 +110,7 @@ func (p *pod) countSync(e *results.Epoch) (due, asked int64) {
 	return due, asked
 }
 
-// endEpoch judges an epoch that has just ended by the pod's requests alone.
+// endEpoch evaluates an epoch that has just ended by the pod's requests alone.
 func (t *tracker) endEpoch(view *fsm.View, p *pod, epoch uint64, othersWorked bool) {
 	if p.endEpoch(view, epoch, othersWorked) {
 		p.results.Fail(t.cfg.GenesisTime.Add(time.Duration(epoch) * t.epoch)) //nolint:gosec // the present

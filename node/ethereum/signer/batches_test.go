@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// Pods that differ in any part are judged one by one, even if two clusters use the same UID.
-func TestEveryPodIsJudgedByItself(t *testing.T) {
+// Pods that differ in any part are checked one by one, even if two clusters use the same UID.
+func TestEveryPodIsCheckedByItself(t *testing.T) {
 	t.Parallel()
 	list := newBatch()
 	pods := []*fsmpb.Pod{

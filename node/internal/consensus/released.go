@@ -10,7 +10,7 @@ import (
 )
 
 // This file has what only a cluster with members of version 0.5.0 or older needs. Those send no probes and no verdicts. A follower of
-// such a version judges only heartbeats, and a leader judges its own disk.
+// such a version checks only heartbeats, and a leader checks its own disk.
 
 // These markers are used like those of prevote.go.
 const (

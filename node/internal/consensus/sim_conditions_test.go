@@ -176,7 +176,7 @@ var mildLimit = rhythm{runs: 800 * ms, paused: 160 * ms}
 type history struct {
 	size  int
 	steps []step
-	// want is a further judge for the last phase. It may be nil.
+	// want is a further check for the last phase. It may be nil.
 	want func(*phase) error
 }
 

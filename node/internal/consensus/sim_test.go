@@ -80,7 +80,7 @@ type sample struct {
 	leader int
 }
 
-// play runs a history, and fails the test if the judge objects to one of its phases.
+// play runs a history, and fails the test if checkPhase rejects one of its phases.
 func play(t *testing.T, h history) {
 	t.Helper()
 	rafttest.Run(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func play(t *testing.T, h history) {
 			}
 			p.ended = time.Now()
 			t.Logf("longest wait %v of %v, %d new terms", p.longestWait(), p.allowedWait(), p.newTerms())
-			err := judge(p)
+			err := checkPhase(p)
 			if err == nil && i == len(h.steps)-1 && h.want != nil {
 				err = h.want(p)
 			}

@@ -55,7 +55,7 @@ type watch struct {
 	// received is the last log entry that was passed to Raft, which may still be writing it.
 	received  position
 	slowTerms slowTerms
-	// suspectedAt is when this node last saw a sign that it would be a bad leader.
+	// suspectedAt is when this node last saw evidence that it would be a bad leader.
 	suspectedAt time.Time
 }
 

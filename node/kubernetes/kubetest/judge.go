@@ -68,9 +68,9 @@ func (c *Cluster) Judge(ctx context.Context, kubeconfig []byte, p Promise) error
 	if err != nil {
 		return err
 	}
-	stranger := rest.CopyConfig(c.Admin)
-	stranger.Impersonate = rest.ImpersonationConfig{UserName: "kubetest-stranger", Groups: self.Groups}
-	ofEverybody, err := rightsIn(ctx, stranger, metav1.NamespaceSystem)
+	otherUser := rest.CopyConfig(c.Admin)
+	otherUser.Impersonate = rest.ImpersonationConfig{UserName: "kubetest-stranger", Groups: self.Groups}
+	ofEverybody, err := rightsIn(ctx, otherUser, metav1.NamespaceSystem)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ var (
 	encryptedValues = []string{"enc[aes256_gcm,", "$ansible_vault;", "-----begin age ", "-----begin pgp message"}
 )
 
-// traces are the signs of keys in a text.
+// traces are the indications that a text contains keys.
 type traces struct {
 	// messages identify keystores; see keystoreMessage.
 	messages []string

@@ -107,8 +107,8 @@ func (l *Ledger) Overpaid(offered []string) (found []string) {
 	return found
 }
 
-// Misjudged returns the keys that a node has in another pool or state than the chain allows. Nothing may be pending.
-func (l *Ledger) Misjudged(keys []wire.Key, offered []string) (found []string) {
+// Mismatches returns the keys that a node has in another pool or state than the chain allows. Nothing may be pending.
+func (l *Ledger) Mismatches(keys []wire.Key, offered []string) (found []string) {
 	if l.payerBusy {
 		return []string{"the other payer has pending transactions"}
 	}

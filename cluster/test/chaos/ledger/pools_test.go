@@ -34,10 +34,10 @@ func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 			l.owners[pubkey(0)] = credentials
 		}
 		for _, state := range []wire.KeyState{wire.KeyStateOffered, wire.KeyStateFree, wire.KeyStateRetired, wire.KeyStateResting} {
-			found := l.Misjudged([]wire.Key{{Pubkey: pubkey(0), Pool: External, State: state}}, offered)
+			found := l.Mismatches([]wire.Key{{Pubkey: pubkey(0), Pool: External, State: state}}, offered)
 			require.Equal(t, state == right, len(found) == 0, "%s with %q: %v", state, credentials, found)
 		}
-		require.Len(t, l.Misjudged(nil, offered), 1, "it is forgotten")
+		require.Len(t, l.Mismatches(nil, offered), 1, "it is forgotten")
 	}
 }
 

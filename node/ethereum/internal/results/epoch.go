@@ -1,4 +1,4 @@
-// Package results has the rules by which a pod is judged. The watcher finds what reached the chain in an [Epoch], package shares
+// Package results has the rules by which a pod is evaluated. The watcher finds what reached the chain in an [Epoch], package shares
 // knows which pod asked for what, and a [Record] sums up both for one pod.
 //
 // A pod's twin is another pod with the same key. A pod is at fault only if its twin, or the rest of the chain, did better.

@@ -10,8 +10,8 @@ type Copies struct {
 	Signed, LostRace, DidNotAsk []*Record
 }
 
-// Judge adds a proposal, whose slot began at the given time, to the records.
-func (c Copies) Judge(p Proposal, at time.Time) {
+// Add adds a proposal, whose slot began at the given time, to the records.
+func (c Copies) Add(p Proposal, at time.Time) {
 	asked := slices.Concat(c.Signed, c.LostRace)
 	for _, r := range asked {
 		r.BlocksDue++

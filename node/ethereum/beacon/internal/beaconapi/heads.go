@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A beacon node that has lost its peers can stand still without saying that it is syncing. So the nodes are judged by their
+// A beacon node that has lost its peers can stand still without saying that it is syncing. So the nodes are compared by their
 // heads, which this file reads from all of them at the same moment.
 
 const (

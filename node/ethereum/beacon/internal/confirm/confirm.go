@@ -101,7 +101,7 @@ func (c Confirmation) Check(urls []string) error {
 //
 // Once enough beacon nodes have returned the same source and target, that pair stays confirmed for its epoch. Checking a vote
 // for a confirmed pair takes no lock. Any other vote triggers a query to each beacon node that was not yet asked in this slot
-// (witness.go), and is then judged by the nodes' latest answers. So the number of queries does not depend on what pods request.
+// (witness.go), and is then decided by the nodes' latest answers. So the number of queries does not depend on what pods request.
 type Confirmer struct {
 	Confirmation
 
@@ -238,7 +238,7 @@ func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 	}
 }
 
-// attempt asks the beacon nodes, waits up to maxWait for their answers, and judges the vote.
+// attempt asks the beacon nodes, waits up to maxWait for their answers, and decides on the vote.
 func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	present := c.clock.SlotAt(now)
 	c.askAll(now)
@@ -303,7 +303,7 @@ const (
 	against
 )
 
-// stanceOf judges a vote by the beacon node's last answer of the present epoch. The caller holds the lock.
+// stanceOf compares a vote with the beacon node's last answer of the present epoch. The caller holds the lock.
 func (c *Confirmer) stanceOf(w *witness, v Vote, present uint64) stance {
 	seen := c.voteOf(w, present)
 	switch {

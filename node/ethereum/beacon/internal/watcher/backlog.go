@@ -34,7 +34,7 @@ func (w *Watcher) catchUp(ctx context.Context, c *beaconapi.Client, s keystate.S
 		case err != nil || !exists:
 			w.skipHalf(present, err)
 		default:
-			if err := w.judgeNext(ctx, c, s, present); err != nil {
+			if err := w.evaluateNext(ctx, c, s, present); err != nil {
 				return err
 			}
 		}
@@ -52,21 +52,21 @@ func (w *Watcher) firstBlockOf(ctx context.Context, c *beaconapi.Client, epoch u
 	return h, exists, err
 }
 
-// judgeAll evaluates every remaining epoch whose attestations are complete: the watcher has read all blocks that can include
+// evaluateAll evaluates every remaining epoch whose attestations are complete: the watcher has read all blocks that can include
 // them.
-func (w *Watcher) judgeAll(ctx context.Context, c *beaconapi.Client, s keystate.Session) error {
+func (w *Watcher) evaluateAll(ctx context.Context, c *beaconapi.Client, s keystate.Session) error {
 	present := w.chain.tip().Slot / w.clock.PerEpoch
 	for w.next+inclusionEpochs <= present {
-		if err := w.judgeNext(ctx, c, s, present); err != nil {
+		if err := w.evaluateNext(ctx, c, s, present); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// judgeNext evaluates the validators' duties in w.next, the oldest epoch that has not been evaluated. It skips the epoch if
+// evaluateNext evaluates the validators' duties in w.next, the oldest epoch that has not been evaluated. It skips the epoch if
 // its data is unavailable. An error means that the caller should try the same epoch again in the next slot.
-func (w *Watcher) judgeNext(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
+func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
 	epoch := w.next
 	w.chain.forgetBefore(epoch)
 	if !w.chain.hasStartOf(epoch) {
@@ -78,7 +78,7 @@ func (w *Watcher) judgeNext(ctx context.Context, c *beaconapi.Client, s keystate
 		return fmt.Errorf("duties of epoch %d: %w", epoch, err)
 	}
 	if r != nil {
-		if err := w.judge(ctx, c, s, r); err != nil {
+		if err := w.evaluate(ctx, c, s, r); err != nil {
 			return err
 		}
 	}

@@ -36,9 +36,9 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 	}
 }
 
-// judge evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts the duties that each key
+// evaluate evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts the duties that each key
 // performed or missed, and publishes the counts.
-func (w *Watcher) judge(ctx context.Context, c *beaconapi.Client, s keystate.Session, r *epochRecord) error {
+func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.Session, r *epochRecord) error {
 	view := s.View()
 	keys := inUse(view)
 	elsewhere, err := w.pauseElsewhere(ctx, s, keys, r)
@@ -53,7 +53,7 @@ func (w *Watcher) judge(ctx context.Context, c *beaconapi.Client, s keystate.Ses
 	}
 	t.addSyncMessages(keys)
 	t.addProposals(ctx, c, keys)
-	t.judgeVotes()
+	t.evaluateVotes()
 	if w.record != nil {
 		t.shared.Proposals = t.outcomes(keys)
 		w.record(&t.shared)
@@ -73,7 +73,7 @@ type tally struct {
 	// map keys has the new counts, which include this epoch.
 	before, keys map[uint64]KeyDuties
 	pods         map[Holder]*podTally
-	// isClear has the slots whose votes are judged.
+	// isClear has the slots whose votes are evaluated.
 	isClear map[uint64]bool
 	shared  results.Epoch
 }
@@ -215,11 +215,11 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 			}
 		}
 	}
-	t.judgeSync(unexcused)
+	t.evaluateSync(unexcused)
 }
 
-// judgeSync marks the keys that missed most of the sync committee messages for which they had no excuse.
-func (t *tally) judgeSync(unexcused map[*fsmpb.Key]Counts) {
+// evaluateSync marks the keys that missed most of the sync committee messages for which they had no excuse.
+func (t *tally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 	for k, n := range unexcused {
 		if n.SyncMessages > 0 {
 			t.shared.Synced = append(t.shared.Synced, validator.PublicKey(k.GetPubkey()))

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// history says what held at an earlier time, because a duty is judged minutes or hours after its slot. It is built from the audit
+// history says what held at an earlier time, because a duty is evaluated minutes or hours after its slot. It is built from the audit
 // records, so it also knows what happened under earlier leaders.
 type history struct {
 	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.

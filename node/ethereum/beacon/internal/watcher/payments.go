@@ -56,7 +56,7 @@ func (w *Watcher) paymentOf(ctx context.Context, c *beaconapi.Client, b *beacona
 	if len(d.accepted) == 0 && !d.uncertain {
 		return verdict{result: paidAsOwed}
 	}
-	v, err := w.judgePayment(ctx, c, b, d)
+	v, err := w.evaluatePayment(ctx, c, b, d)
 	if err != nil {
 		w.log.Warn("cannot check who was paid for a block", "slot", b.Slot, "reason", err)
 	}
@@ -66,7 +66,7 @@ func (w *Watcher) paymentOf(ctx context.Context, c *beaconapi.Client, b *beacona
 	return v
 }
 
-func (w *Watcher) judgePayment(ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d debt) (verdict, error) {
+func (w *Watcher) evaluatePayment(ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d debt) (verdict, error) {
 	named, err := c.FeeRecipientOf(ctx, b)
 	if err != nil {
 		return verdict{}, err
@@ -84,7 +84,7 @@ func (w *Watcher) judgePayment(ctx context.Context, c *beaconapi.Client, b *beac
 		return verdict{result: paymentUnknown}, nil
 	case b.Bid == nil:
 		list, err := lookUp(ctx, b.Payload.BlockHash)
-		return d.judgeTransactions(list, named), err
+		return d.evaluateTransactions(list, named), err
 	}
 	list, err := lookUp(ctx, b.Bid.BlockHash)
 	if slices.ContainsFunc(lastOf(list, paymentPlaces), d.isPaidBy) {
@@ -107,9 +107,9 @@ func (d debt) isNamedIn(tx beaconapi.Transaction) bool {
 	})
 }
 
-// judgeTransactions judges a block from before Gloas that names another fee recipient. A builder names itself, and pays the
+// evaluateTransactions evaluates a block from before Gloas that names another fee recipient. A builder names itself, and pays the
 // proposer with a transaction. The fees went elsewhere only if no transaction can have passed them on to the pool.
-func (d debt) judgeTransactions(list []beaconapi.Transaction, named beaconapi.Address) verdict {
+func (d debt) evaluateTransactions(list []beaconapi.Transaction, named beaconapi.Address) verdict {
 	v := verdict{result: paidElsewhere, paidTo: named}
 	for i, tx := range list {
 		atEnd := i >= len(list)-paymentPlaces

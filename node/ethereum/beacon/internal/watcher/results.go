@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SendResultsTo names the function that gets each judged epoch, to attribute it to the pods of shared pools. It must not be called
+// SendResultsTo names the function that gets each evaluated epoch, to attribute it to the pods of shared pools. It must not be called
 // while [Watcher.Run] runs.
 func (w *Watcher) SendResultsTo(record func(*results.Epoch)) { w.record = record }
 
@@ -77,8 +77,8 @@ func (t *tally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
 	}
 }
 
-// judgeVotes continues the streaks of wrong votes, and marks the pods and pools in which they are a fault.
-func (t *tally) judgeVotes() {
+// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools in which they are a fault.
+func (t *tally) evaluateVotes() {
 	streaks := make(map[Holder]results.VoteStreak)
 	for holder, pod := range t.pods {
 		streak := t.w.wrongVotes[holder]

@@ -27,7 +27,7 @@ import (
 // Once in each slot it extends its cache of recent blocks ([window]) to the chain's head. Then it runs the tasks that are due:
 //
 //   - With each block, it records slashings (slashings.go).
-//   - With the first block of an epoch, it reads the epoch's committees and proposers. It judges the epoch before the last, whose
+//   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates the epoch before the last, whose
 //     attestations can no longer be included (backlog.go, duties.go, results.go), and checks the keys in quarantine (quarantine.go).
 //   - With the second slot of an epoch, it checks an open restore (restore.go).
 //
@@ -227,7 +227,7 @@ func (w *Watcher) read(ctx context.Context, c *beaconapi.Client, s keystate.Sess
 		w.recordSlashings(ctx, c, s),
 		w.checkRestore(ctx, c, s.View()),
 		w.plan(ctx, c, s.View(), present),
-		w.judgeAll(ctx, c, s),
+		w.evaluateAll(ctx, c, s),
 		w.checkQuarantines(ctx, c, s, present),
 	)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// The judge knows no faults. It knows which conditions are healthy, and sees who got decisions and who led.
+// checkPhase knows no faults. It knows which conditions are healthy, and sees who got decisions and who led.
 
 const (
 	// healthySync is the manual's limit.
@@ -21,18 +21,20 @@ const (
 	fewTerms = 8
 )
 
-func judge(p *phase) error { return errors.Join(p.judgeWaits(), p.judgeReplacements(), p.judgeTerms()) }
+func checkPhase(p *phase) error {
+	return errors.Join(p.checkWaits(), p.checkReplacements(), p.checkTerms())
+}
 
-// judgeWaits checks that a majority gets decisions if a majority can write and reach each other.
-func (p *phase) judgeWaits() error {
+// checkWaits checks that a majority gets decisions if a majority can write and reach each other.
+func (p *phase) checkWaits() error {
 	if waited := p.longestWait(); waited > p.allowedWait() {
 		return fmt.Errorf("no majority got decisions for %v, where %v are allowed", waited, p.allowedWait())
 	}
 	return nil
 }
 
-// judgeReplacements checks that a leader that serves a majority in time is not replaced.
-func (p *phase) judgeReplacements() error {
+// checkReplacements checks that a leader that serves a majority in time is not replaced.
+func (p *phase) checkReplacements() error {
 	for i, after := range p.samples[1:] {
 		before := p.samples[i]
 		if before.leader < 0 || after.leader == before.leader {
@@ -51,9 +53,9 @@ func (p *phase) judgeReplacements() error {
 	return nil
 }
 
-// judgeTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps passing leadership on, and may
+// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps passing leadership on, and may
 // get it back. These terms are its own decision. A large entry that a path loses is a new fault each time.
-func (p *phase) judgeTerms() error {
+func (p *phase) checkTerms() error {
 	if p.newTerms() > fewTerms+2*(p.transfers.Load()+p.largeEntriesAtRisk()) {
 		return fmt.Errorf("%d new terms", p.newTerms())
 	}
