@@ -16,7 +16,6 @@ import (
 // TestReadmeExample runs the README's example after `make run`, and compares its output with the page.
 func TestReadmeExample(t *testing.T) {
 	t.Parallel()
-	takeSlot(t)
 	root, err := programs.Root()
 	require.NoError(t, err)
 	page := readText(t, filepath.Join(root, "README.md"))
