@@ -7,7 +7,7 @@ import (
 )
 
 // This file has the gate, which says whether a key may be used now, and why not. Every signature for a pod, every keystore and
-// every export asks it. It makes the checks that have a plus:
+// every export asks it. A key's user is the pod or export that has it. A plus marks the checks for each purpose:
 //
 //	                                     message  duty  keystore  export
 //	The key's pool allows keystores.     -        -     +         +

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestReleaseWithoutProofRestsForever(t *testing.T) {
+func TestQuarantineLastsUntilProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	key := r.stock(1)[0]

@@ -25,8 +25,8 @@ var ErrDamaged = errors.New("damaged data")
 // be upgraded.
 var ErrUnknownCommand = errors.New("command of a newer version")
 
-// StateMachine is one replica of the state. Apply and Restore must not run concurrently with each other. All other methods
-// are safe for concurrent use.
+// StateMachine applies the log deterministically: equal logs give equal states. Apply and Restore must not run concurrently
+// with each other. All other methods are safe for concurrent use.
 type StateMachine struct {
 	store atomic.Pointer[store]
 }

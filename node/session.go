@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// Session is one uninterrupted leadership of this node.
+// Session is one uninterrupted leadership of this node. It runs the controllers, and cancels them when it ends.
 type Session struct {
 	node  *Node
 	term  uint64

@@ -57,7 +57,7 @@ func (c *Call) leads() bool {
 	return c.Node().Leads()
 }
 
-// redirectToLeader returns a redirect to the leader, or a "no leader" problem if no leader is ready.
+// redirectToLeader returns a redirect to the leader (HTTP 307), or a "no leader" problem if no leader is ready.
 func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
 	st := s.cfg.Node.Status()
 	switch {

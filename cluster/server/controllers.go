@@ -8,7 +8,7 @@ import (
 
 // controllers returns the work that only the leader does. It includes paying deposits ("deposits") and approving CSRs ("clouds").
 func (c *components) controllers() []node.Controller {
-	//nolint:gocritic // used once
+	//nolint:gocritic // nothing else appends to optionalControllers afterwards
 	list := append(c.optionalControllers, c.sealer.Controller(),
 		node.OnOwnNetwork(node.ControllerFunc("deposits", func(ctx context.Context, s *node.Session) error {
 			return c.deposits.Run(ctx, s)

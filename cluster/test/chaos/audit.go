@@ -23,7 +23,7 @@ const (
 	settleTime = 90 * time.Second
 	// compareTime is the limit until the members have compared their running hashes.
 	compareTime = time.Minute
-	// linearizabilityTime limits Porcupine.
+	// linearizabilityTime limits the check for linearizability.
 	linearizabilityTime = 2 * time.Minute
 )
 

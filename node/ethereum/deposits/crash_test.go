@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// trap calls spring at one step of a leader. Steps are its requests to the chain and its proposals.
+// trap injects a fault at one step of a leader. Steps are its requests to the chain and its proposals.
 // Other effects are not visible from outside, so this covers all points of failure.
 type trap struct {
 	mu     sync.Mutex
