@@ -1,14 +1,13 @@
 package servertest
 
 import (
-	"encoding/json"
-	"fmt"
+	"encoding/binary"
+	"math"
 	"net/http"
-	"path"
 	"strconv"
-	"strings"
-	"sync"
+	"testing"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -16,40 +15,55 @@ import (
 const (
 	simSlots      = 4
 	simValidators = 8 * simSlots
-	selfBuilder   = "18446744073709551615"
+	selfBuilder   = beacontest.SelfBuilt
 )
 
 var simNetwork = validator.Network{ChainID: 1337}
 
 type jsonObject = map[string]any
 
-// alarmChain is a simulated beacon node. Its answers have the fields that Prysm 7.1.6 was recorded with.
+// alarmChain produces the blocks of a beacon node. A block's root and its payload's hash are its slot.
 type alarmChain struct {
-	mu        sync.Mutex
-	spec      jsonObject
-	head      uint64
-	finalized uint64
-	// blocks and envelopes are keyed by slot. A block's root and its payload's hash are its slot too.
-	blocks, envelopes map[uint64]jsonObject
-	lastPayload       uint64
+	*beacontest.Node
+
+	lastPayload uint64
 	// votes wait for the next block.
-	votes []jsonObject
-	queue []jsonObject
+	votes []beacontest.Attestation
 	// missHead has a bit for each member of a committee that votes for an older block.
 	missHead uint8
 	// syncSeats has no validator, or eight whose messages are all included.
-	syncSeats []string
+	syncSeats []uint64
 }
 
-// simBlock says how a block is built. An empty builder means a block from before Gloas.
+func newAlarmChain(t *testing.T) *alarmChain {
+	t.Helper()
+	c := &alarmChain{Node: beacontest.New(t, simNetwork), syncSeats: []uint64{}}
+	c.SlotsPerEpoch = simSlots
+	c.Spec = jsonObject{
+		"FULU_FORK_EPOCH": "0", "GLOAS_FORK_EPOCH": decimalOf(math.MaxUint64), "SLOT_DURATION_MS": "4000",
+		"EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256", "MAX_PENDING_DEPOSITS_PER_EPOCH": "16",
+		"MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT": "256000000000",
+	}
+	c.Committees = simCommittees
+	c.Proposer = simProposer
+	c.SyncCommittee = func(uint64) []uint64 { return c.syncSeats }
+	// This is the answer of a default Grandine.
+	c.Intercept = beacontest.Reply("/liveness/", beacontest.Answer{
+		Status: http.StatusInternalServerError, Body: `{"code":500,"message":"liveness tracking not enabled"}`,
+	})
+	return c
+}
+
+// simBlock says how a block is built. The builder 0 means a block from before Gloas.
 type simBlock struct {
-	recipient     [20]byte
-	builder, gwei string
-	promised      uint64
-	withheld      bool
+	recipient               [20]byte
+	builder, gwei, promised uint64
+	withheld                bool
 }
 
-func simRoot(slot uint64) string { return fmt.Sprintf("0x%064x", slot) }
+func simRoot(slot uint64) beacontest.Root {
+	return beacontest.Root(binary.BigEndian.AppendUint64(make([]byte, 24), slot))
+}
 
 func decimalOf(n uint64) string { return strconv.FormatUint(n, 10) }
 
@@ -61,11 +75,15 @@ func simProposer(slot uint64) uint64 {
 	return simValidators - 1
 }
 
-func (c *alarmChain) change(do func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	do()
+func simCommittees(slot uint64) [][]uint64 {
+	var members []uint64
+	for i := slot % simSlots; i < simValidators; i += simSlots {
+		members = append(members, i)
+	}
+	return [][]uint64{members}
 }
+
+func (c *alarmChain) change(do func()) { c.Set(func(*beacontest.Node) { do() }) }
 
 func (c *alarmChain) vote(slot uint64, ours bool) {
 	voters := uint8(0xfe)
@@ -73,98 +91,29 @@ func (c *alarmChain) vote(slot uint64, ours bool) {
 		voters = 0xff
 	}
 	target := slot / simSlots * simSlots
-	c.addVotes(slot, voters&^c.missHead, c.head, target)
+	c.addVotes(slot, voters&^c.missHead, c.HeadSlot, target)
 	c.addVotes(slot, voters&c.missHead, 0, target)
 }
 
 func (c *alarmChain) addVotes(slot uint64, members uint8, head, target uint64) {
-	data := jsonObject{"slot": decimalOf(slot), "beacon_block_root": simRoot(head), "target": jsonObject{"root": simRoot(target)}}
-	c.votes = append(c.votes, jsonObject{"aggregation_bits": fmt.Sprintf("0x%02x01", members), "committee_bits": "0x01", "data": data})
+	c.votes = append(c.votes, beacontest.Attestation{
+		Slot: slot, Members: []byte{members, 1}, Committees: []byte{1}, Head: simRoot(head), Target: simRoot(target),
+	})
 }
 
 func (c *alarmChain) propose(slot uint64, b simBlock) {
-	payload := jsonObject{"fee_recipient": fmt.Sprintf("0x%x", b.recipient), "block_hash": simRoot(slot)}
-	body := jsonObject{"attestations": append([]jsonObject{}, c.votes...), "sync_aggregate": jsonObject{"sync_committee_bits": "0xff"}}
-	if b.builder == selfBuilder {
-		b.recipient = [20]byte{} // Lighthouse writes no address into its own bid.
+	block := beacontest.Block{
+		Slot: slot, Proposer: simProposer(slot), Root: simRoot(slot), Parent: simRoot(c.HeadSlot), Attestations: c.votes, SyncBits: 0xff,
+		Payload: beacontest.Payload{Hash: simRoot(slot), FeeRecipient: b.recipient},
 	}
-	if b.builder == "" {
-		body["execution_payload"] = payload
-	} else {
-		body["signed_execution_payload_bid"] = jsonObject{"message": jsonObject{
-			"fee_recipient": fmt.Sprintf("0x%x", b.recipient), "block_hash": simRoot(slot), "parent_block_hash": simRoot(c.lastPayload),
-			"builder_index": b.builder, "value": b.gwei, "execution_payment": decimalOf(b.promised),
-		}}
+	if b.builder != 0 {
+		block.Bid = &beacontest.Bid{
+			ParentHash: simRoot(c.lastPayload), Builder: b.builder, Gwei: b.gwei, PromisedGwei: b.promised, Withheld: b.withheld,
+		}
 	}
 	if !b.withheld {
-		c.envelopes[slot] = jsonObject{"payload": payload}
 		c.lastPayload = slot
 	}
-	c.blocks[slot] = jsonObject{
-		"slot": decimalOf(slot), "proposer_index": decimalOf(simProposer(slot)), "parent_root": simRoot(c.head), "body": body,
-	}
-	c.head = slot
+	c.Extend(block)
 	c.votes = nil
-}
-
-func (c *alarmChain) serve(w http.ResponseWriter, r *http.Request) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	data := c.answer(r)
-	body, err := json.Marshal(jsonObject{"execution_optimistic": false, "data": data})
-	switch {
-	case strings.Contains(r.URL.Path, "/liveness/"): // This is the answer of a default Grandine.
-		http.Error(w, `{"code":500,"message":"liveness tracking not enabled"}`, http.StatusInternalServerError)
-	case data == nil || err != nil:
-		http.NotFound(w, r)
-	default:
-		_, _ = w.Write(body)
-	}
-}
-
-func (c *alarmChain) answer(r *http.Request) any {
-	last := path.Base(r.URL.Path)
-	folder := path.Base(path.Dir(r.URL.Path))
-	id, _ := strconv.ParseUint(strings.Replace(last, "head", decimalOf(c.head), 1), 0, 64)
-	switch {
-	case last == "syncing":
-		return jsonObject{"head_slot": decimalOf(c.head), "is_syncing": false}
-	case last == "deposit_contract":
-		return jsonObject{"chain_id": "1337", "address": fmt.Sprintf("0x%x", simNetwork.DepositContract)}
-	case last == "genesis":
-		return jsonObject{"genesis_fork_version": "0x00000000"}
-	case last == "spec":
-		return c.spec
-	case last == "finality_checkpoints":
-		checkpoint := jsonObject{"epoch": decimalOf(c.finalized)}
-		return jsonObject{"current_justified": checkpoint, "finalized": checkpoint}
-	case last == "pending_deposits":
-		return append([]jsonObject{}, c.queue...)
-	case last == "sync_committees":
-		return jsonObject{"validators": append([]string{}, c.syncSeats...)}
-	case last == "committees":
-		epoch, _ := strconv.ParseUint(r.URL.Query().Get("epoch"), 10, 64)
-		return simDuties(epoch)
-	case folder == "proposer":
-		return simDuties(id)
-	case folder == "headers" && c.blocks[id] != nil:
-		return jsonObject{"root": simRoot(id), "canonical": true, "header": jsonObject{"message": jsonObject{"slot": decimalOf(id)}}}
-	case folder == "blocks" && c.blocks[id] != nil:
-		return jsonObject{"message": c.blocks[id]}
-	case folder == "execution_payload_envelopes" && c.envelopes[id] != nil:
-		return jsonObject{"message": c.envelopes[id]}
-	}
-	return nil
-}
-
-// simDuties lists the committee and the proposer of each slot of an epoch.
-func simDuties(epoch uint64) (list []jsonObject) {
-	for slot := epoch * simSlots; slot < (epoch+1)*simSlots; slot++ {
-		var members []string
-		for i := slot % simSlots; i < simValidators; i += simSlots {
-			members = append(members, decimalOf(i))
-		}
-		list = append(list, jsonObject{"slot": decimalOf(slot), "validators": members, "validator_index": decimalOf(simProposer(slot))})
-	}
-	return list
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // alarmScenarios lists the codes of the attention items that each scenario must raise. Any other item fails it.
@@ -87,7 +88,7 @@ var alarmScenarios = map[string]struct {
 		require.Regexp(w, "builder 0x020+ paid 0x030+ instead of 0x010+", it.Text)
 	}},
 	"a builder only promises to pay": {"", func(w *alarmWorld) {
-		w.block = simBlock{recipient: poolAddress, builder: "7", gwei: "0", promised: 5}
+		w.block = simBlock{recipient: poolAddress, builder: 7, promised: 5}
 		w.run(3)
 		unkept := w.day().PaymentUnknown
 		require.Positive(w, unkept)
@@ -156,7 +157,7 @@ var alarmScenarios = map[string]struct {
 		w.refuse("late-request", time.Minute)
 	}},
 	"a builder withholds the payloads of blocks with few votes": {"", func(w *alarmWorld) {
-		w.block = simBlock{recipient: poolAddress, builder: "7", gwei: "1"}
+		w.block = simBlock{recipient: poolAddress, builder: 7, gwei: 1}
 		w.chain.change(func() { w.chain.missHead = 0b0111 })
 		w.during(&w.block.withheld, true)
 		require.Zero(w, w.day().PaymentUnknown, "five of eight votes oblige it")
@@ -168,16 +169,16 @@ var alarmScenarios = map[string]struct {
 	"Gloas blocks pay the pool": {"", func(w *alarmWorld) {
 		w.block.builder = selfBuilder
 		w.run(1)
-		w.block = simBlock{recipient: poolAddress, builder: "7", gwei: "1", withheld: true}
+		w.block = simBlock{recipient: poolAddress, builder: 7, gwei: 1, withheld: true}
 		w.run(3)
 		require.Zero(w, w.day().PaymentUnknown)
 	}},
 	"a bid pays another address": {"block-paid-elsewhere", func(w *alarmWorld) {
-		w.block = simBlock{recipient: otherAddress, builder: "7", gwei: "1"}
+		w.block = simBlock{recipient: otherAddress, builder: 7, gwei: 1}
 		w.run(3)
 	}},
 	"our own payload pays another address": {"block-paid-elsewhere", func(w *alarmWorld) {
-		w.block = simBlock{recipient: otherAddress, builder: selfBuilder, gwei: "0"}
+		w.block = simBlock{recipient: otherAddress, builder: selfBuilder}
 		w.run(3)
 	}},
 	"our own payload never comes": {"payload-lost", func(w *alarmWorld) {
@@ -187,7 +188,7 @@ var alarmScenarios = map[string]struct {
 		require.EqualValues(w, 1, w.day().LostPayloads)
 	}},
 	"a builder breaks its promise": {"payload-lost", func(w *alarmWorld) {
-		w.block.builder = "7"
+		w.block.builder = 7
 		w.during(&w.block.withheld, true)
 		require.Contains(w, w.First("payload-lost").Text, "builder")
 	}},
@@ -378,16 +379,18 @@ func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
 		w := newAlarmWorld(h)
 		w.importKey(9)
 		key := fmt.Sprintf("0x%x", simKey(9))
-		ours := jsonObject{"pubkey": key, "amount": "32000000000", "slot": "1"}
-		foreign := jsonObject{"pubkey": fmt.Sprintf("0x%x", simKey(10)), "amount": "32000000000", "slot": "1"}
-		w.chain.change(func() { w.chain.queue = append(slices.Repeat([]jsonObject{foreign}, 80), ours, foreign, ours) })
+		ours := validator.DepositData{PublicKey: validator.PublicKey(simKey(9)), AmountGwei: 32e9}
+		foreign := validator.DepositData{PublicKey: validator.PublicKey(simKey(10)), AmountGwei: 32e9}
+		w.chain.change(func() {
+			w.chain.Deposits = append(slices.Repeat([]validator.DepositData{foreign}, 80), ours, foreign, ours)
+		})
 		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC() // Eight deposits leave in each epoch.
 		w.run(1)
 		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected}, read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
 		require.Equal(w, wire.QueueFigures{Keys: 1, Length: 83, LastExpected: expected}, w.overview().Deposits.Queue)
 		require.Contains(w, w.overviewPage(), "1 key waits in the chain")
 		require.Zero(w, w.overview(w.limited(access.RoleViewer, []string{"other"}, nil)).Deposits.Queue)
-		w.chain.change(func() { w.chain.queue = nil })
+		w.chain.change(func() { w.chain.Deposits = nil })
 		w.run(1)
 		require.Zero(w, w.overview().Deposits.Queue)
 	})

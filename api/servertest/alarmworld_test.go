@@ -70,12 +70,9 @@ func newAlarmWorld(h *harness) *alarmWorld {
 func newImportingWorld(h *harness) *alarmWorld {
 	w := &alarmWorld{
 		harness: h, genesis: time.Now(), stopLeader: func() {}, includesVotes: true, finalizes: true, publishes: true,
-		block:    simBlock{recipient: poolAddress, gwei: "0"},
+		block:    simBlock{recipient: poolAddress},
 		ofSigner: overview.Report{ID: "node-a", Signer: true, Proposals: signer.ProposalLog{Since: time.Now()}},
-		chain: &alarmChain{blocks: map[uint64]jsonObject{}, envelopes: map[uint64]jsonObject{}, spec: jsonObject{
-			"FULU_FORK_EPOCH": "0", "GLOAS_FORK_EPOCH": selfBuilder, "SLOT_DURATION_MS": "4000", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256",
-			"MAX_PENDING_DEPOSITS_PER_EPOCH": "16", "MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT": "256000000000",
-		}},
+		chain:    newAlarmChain(h.T),
 	}
 	w.chain.propose(0, w.block)
 	w.changeLeader()
@@ -128,7 +125,7 @@ func (w *alarmWorld) day() wire.DutyCounts { return w.overview().ChainDuties.Day
 func (w *alarmWorld) changeLeader() {
 	w.stopLeader()
 	next, err := beacon.NewWatcher(beacon.Config{
-		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: inProcess(w.chain.serve)},
+		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: w.chain},
 		Transactions: func(context.Context, [32]byte) (list []beacon.Transaction, _ error) {
 			w.chain.change(func() { list = w.transactions })
 			return list, nil
@@ -192,7 +189,7 @@ func (w *alarmWorld) setPod(p *fsmpb.Pod, state fsmpb.PoolPod_State) {
 }
 
 func (w *alarmWorld) configure(name string, value any) {
-	w.chain.change(func() { w.chain.spec[name] = value })
+	w.chain.change(func() { w.chain.Spec[name] = value })
 }
 
 // refuseNext reports that the signer refuses a request for the proposal in the next slot.
@@ -225,7 +222,7 @@ func (w *alarmWorld) doDuties() {
 	epoch := w.slot / simSlots
 	root := bytes.Repeat([]byte{1}, 32)
 	if proposer := simProposer(w.slot); proposer >= simSlots {
-		w.chain.propose(w.slot, simBlock{builder: w.block.builder, gwei: "0"})
+		w.chain.propose(w.slot, simBlock{builder: w.block.builder})
 	} else if w.proposes {
 		w.sign(proposer, &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: w.slot, SigningRoot: root}})
 		if w.publishes {
@@ -240,7 +237,7 @@ func (w *alarmWorld) doDuties() {
 		w.chain.vote(w.slot, w.attests)
 	}
 	if w.finalizes {
-		w.chain.finalized = max(epoch, 2) - 2
+		w.chain.FinalizedEpoch = max(epoch, 2) - 2
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -55,7 +56,7 @@ func newTwinWorld(h *harness) (w *twinWorld, first, second *twin) {
 	w = &twinWorld{alarmWorld: newImportingWorld(h), undoBlock: func() {}}
 	w.setPod(w.pod, fsmpb.PoolPod_STATE_UNSPECIFIED)
 	w.changePool(func(s *fsmpb.PoolSettings) { s.Copies = 2 })
-	w.chain.change(func() { w.chain.syncSeats = []string{"0", "9", "9", "9", "9", "9", "9", "9"} })
+	w.chain.change(func() { w.chain.syncSeats = []uint64{0, 9, 9, 9, 9, 9, 9, 9} })
 	w.shares = shares.New(shares.Config{
 		View: w.node.View, GenesisTime: w.genesis, SecondsPerSlot: int64(simSlot / time.Second), SlotsPerEpoch: simSlots,
 	})
@@ -172,7 +173,7 @@ func (w *twinWorld) doDuties() {
 	w.propose()
 	w.attest()
 	w.race(0, shares.SyncMessage, func(p *twin) bool { return p.skipsSync })
-	w.chain.finalized = w.slot/simSlots - 2
+	w.chain.FinalizedEpoch = w.slot/simSlots - 2
 	require.NoError(w, w.shares.RecordAnswers(w.shares.TakeAnswers()))
 	w.ofSigner.Coverage = w.shares.Coverage()
 	w.ofSigner.Blocks = w.shares.SignedBlocks()
@@ -196,11 +197,11 @@ func (w *twinWorld) propose() {
 		return
 	}
 	c := w.chain
-	parent := c.head
+	parent := c.HeadSlot
 	votes := c.votes
 	w.undoBlock = func() {
-		delete(c.blocks, c.head)
-		c.head = parent
+		c.Blocks = c.Blocks[:len(c.Blocks)-1]
+		c.HeadSlot = parent
 		c.votes = slices.Concat(votes, c.votes)
 	}
 	c.propose(w.slot, block)
@@ -210,10 +211,10 @@ func (w *twinWorld) attest() {
 	c := w.chain
 	epoch := w.slot / simSlots
 	target := epoch * simSlots
-	for c.blocks[target] == nil {
+	for !slices.ContainsFunc(c.Blocks, func(b beacontest.Block) bool { return b.Slot == target }) {
 		target--
 	}
-	head := c.head
+	head := c.HeadSlot
 	c.addVotes(w.slot, 0xf0, head, target)
 	if w.network.lateBlock || w.network.badDay {
 		head--

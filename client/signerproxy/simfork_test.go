@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
@@ -32,17 +32,21 @@ type simFork struct {
 	versions      *beacon.ForkVersions
 }
 
-// RoundTrip is the cluster's beacon node. One answer has the fields of all requests. A block arrives just before the slot's duties.
-func (s *simulation) RoundTrip(*http.Request) (*http.Response, error) {
-	head := uint64((time.Since(s.genesis) - simSlotTime/3) / simSlotTime)
-	if head < s.fork.firstBlock {
-		head = min(head, s.fork.begins-1)
+// newBeaconNode returns the cluster's beacon node. A block arrives just before the slot's duties.
+func (s *simulation) newBeaconNode() *beacontest.Node {
+	n := beacontest.New(s.t, validator.Network{ChainID: 1})
+	n.SlotsPerEpoch = simSlots
+	n.Spec = map[string]any{
+		"FULU_FORK_EPOCH": "0", "FULU_FORK_VERSION": fmt.Sprintf("%#x", formerVersion),
+		"GLOAS_FORK_EPOCH": strconv.FormatUint(s.fork.begins/simSlots, 10), "GLOAS_FORK_VERSION": fmt.Sprintf("%#x", newVersion),
 	}
-	w := httptest.NewRecorder()
-	fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":false,"chain_id":"1","address":"0x%040x","genesis_fork_version":"0x00000000",`+
-		`"SLOTS_PER_EPOCH":"%d","FULU_FORK_EPOCH":"0","FULU_FORK_VERSION":"0x%x","GLOAS_FORK_EPOCH":"%d","GLOAS_FORK_VERSION":"0x%x"}}`,
-		head, 0, simSlots, formerVersion, s.fork.begins/simSlots, newVersion)
-	return w.Result(), nil
+	n.Before = func() {
+		n.HeadSlot = uint64((time.Since(s.genesis) - simSlotTime/3) / simSlotTime)
+		if n.HeadSlot < s.fork.firstBlock {
+			n.HeadSlot = min(n.HeadSlot, s.fork.begins-1)
+		}
+	}
+	return n
 }
 
 // scheduleFork lets the chain fork in the epoch after the next. In half of the histories, the fork begins with empty slots.
@@ -50,7 +54,7 @@ func (s *simulation) scheduleFork(ctx context.Context) {
 	s.fork.begins = nextEpochStart(s.slot) + simSlots
 	s.fork.firstBlock = s.fork.begins + s.random.Uint64N(2)*s.random.Uint64N(simSlots+2)
 	s.logf("the fork begins in slot %d, and has a block in slot %d", s.fork.begins, s.fork.firstBlock)
-	cfg := beacon.Config{URL: "http://127.0.0.1:1", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: s}}
+	cfg := beacon.Config{URL: "http://127.0.0.1:1", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: s.newBeaconNode()}}
 	versions, err := beacon.NewForkVersions(cfg, s.genesis, simSlotTime, simSlots)
 	require.NoError(s.t, err)
 	s.fork.versions = versions

@@ -1,30 +1,27 @@
 package server
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/test/porttest"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func minimalBeaconNode(t *testing.T) *httptest.Server {
+func minimalBeaconNode(t *testing.T) *beacontest.Node {
 	t.Helper()
-	answers := map[string]string{
-		"/eth/v1/config/deposit_contract": `{"chain_id":"32382","address":"0x00000000219ab540356cBB839Cbe05303d7705Fa"}`,
-		"/eth/v1/config/spec":             `{"SLOT_DURATION_MS":"4000","SLOTS_PER_EPOCH":"6","MAX_COMMITTEES_PER_SLOT":"4","BLOB_SCHEDULE":[]}`,
-		"/eth/v1/beacon/genesis": `{"genesis_time":"1798000000","genesis_fork_version":"0x10000038",` +
-			`"genesis_validators_root":"0x` + strings.Repeat("5a", 32) + `"}`,
-	}
-	node := porttest.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, `{"data":`+answers[r.URL.Path]+`}`)
-	}))
-	t.Cleanup(node.Close)
+	node := beacontest.Start(t, validator.Network{
+		ChainID: 32382, DepositContract: common.HexToAddress("0x00000000219ab540356cBB839Cbe05303d7705Fa"),
+		ForkVersion: [4]byte{0x10, 0, 0, 0x38}, GenesisValidatorsRoot: [32]byte{0x5a},
+	})
+	node.Set(func(n *beacontest.Node) {
+		n.GenesisTime = 1798000000
+		n.SlotsPerEpoch = 6
+		n.Spec = map[string]any{"SLOT_DURATION_MS": "4000", "MAX_COMMITTEES_PER_SLOT": "4", "BLOB_SCHEDULE": []any{}}
+	})
 	return node
 }
 

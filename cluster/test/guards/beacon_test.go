@@ -1,14 +1,15 @@
 package guards
 
 import (
-	"bytes"
-	"fmt"
+	"encoding/json"
 	"net/http"
-	"net/http/httptest"
-	"path"
 	"time"
 
-	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/ethereum/go-ethereum/common"
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 type beaconState int
@@ -25,44 +26,32 @@ const (
 
 const lateBy = 3 * time.Second
 
-// beaconNode agrees with the requests of [duties.Chain]. Their fork version has replaced 0x04000000.
-type beaconNode struct {
-	chain duties.Chain
-	state beaconState
-}
-
-func (b *beaconNode) RoundTrip(r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	slot := b.chain.Slot(time.Now())
-	head := slot
-	switch b.state {
+// newBeaconNode returns a node that agrees with the requests of c.chain. Their fork version has replaced 0x04000000.
+func (c *cluster) newBeaconNode(state beaconState) *beacontest.Node {
+	n := beacontest.New(c.T, validator.Network{ChainID: 1})
+	n.SlotsPerEpoch = slotsPerEpoch
+	n.Spec = map[string]any{
+		"DENEB_FORK_EPOCH": "0", "DENEB_FORK_VERSION": "0x04000000", "ELECTRA_FORK_EPOCH": "10", "ELECTRA_FORK_VERSION": "0x05000000",
+	}
+	n.Vote = func(slot uint64) (source, target beacontest.Root) {
+		var request struct {
+			Attestation struct{ Source, Target struct{ Root common.Hash } }
+		}
+		assert.NoError(c, json.Unmarshal(c.chain.Attestation(int64(slot), 0), &request))
+		return request.Attestation.Source.Root, request.Attestation.Target.Root
+	}
+	var blockAfter time.Duration
+	switch state {
 	case healthy:
 	case late:
-		head = b.chain.Slot(time.Now().Add(-lateBy))
+		blockAfter = lateBy
 	case lacksBlock:
-		head--
+		n.Lag = 1
 	case unreachable:
-		w.WriteHeader(http.StatusBadGateway)
-		return w.Result(), nil
+		n.Intercept = beacontest.Refuse("/", http.StatusBadGateway)
 	case hanging:
-		<-r.Context().Done()
-		return nil, r.Context().Err()
+		n.Hangs = true
 	}
-	switch path.Base(r.URL.Path) {
-	case "syncing":
-		fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":false}}`, head)
-	case "attestation_data":
-		_, data, _ := bytes.Cut(b.chain.Attestation(slot, 0), []byte(`"attestation":`))
-		fmt.Fprintf(w, `{"data":%s`, data)
-	case "deposit_contract":
-		fmt.Fprintf(w, `{"data":{"chain_id":"1","address":"0x%040x"}}`, 0)
-	case "genesis":
-		fmt.Fprint(w, `{"data":{"genesis_fork_version":"0x00000000"}}`)
-	case "spec":
-		fmt.Fprintf(w, `{"data":{"SLOTS_PER_EPOCH":"%d","DENEB_FORK_EPOCH":"0","DENEB_FORK_VERSION":"0x04000000",`+
-			`"ELECTRA_FORK_EPOCH":"10","ELECTRA_FORK_VERSION":"0x05000000"}}`, slotsPerEpoch)
-	default:
-		w.WriteHeader(http.StatusNotFound)
-	}
-	return w.Result(), nil
+	n.Before = func() { n.HeadSlot = uint64(c.chain.Slot(time.Now().Add(-blockAfter))) }
+	return n
 }

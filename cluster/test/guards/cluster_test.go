@@ -26,6 +26,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -60,7 +61,7 @@ type member struct {
 
 	node    *node.Node
 	raft    raft.Server
-	beacon  *beaconNode
+	beacon  *beacontest.Node
 	address string
 	api     http.Handler
 	// impostor answers in place of api, and refusal is returned in place of a signature.
@@ -145,7 +146,7 @@ func (c *cluster) file(content []byte) string {
 }
 
 func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
-	m := &member{beacon: &beaconNode{chain: c.chain, state: state}, address: rafttest.Address()}
+	m := &member{beacon: c.newBeaconNode(state), address: rafttest.Address()}
 	name := fmt.Sprint("n", len(c.members))
 	link := rafttest.Link(c, rafttest.Address(), "", nil)
 	var err error

@@ -66,7 +66,7 @@ func TestPoolCrossesGloas(t *testing.T) {
 		x.doDuties(t, x.chain.Slot(time.Now()), east)
 		text := x.awaitCauses(t, nodeLacksFork, clientLacksFork, noBuilders, otherGasLimit)
 		t.Log(text)
-		require.Regexp(t, strings.TrimPrefix(x.nodes[1].url, "http://")+`\..*: default/old\..*: full\..*: full\. Not checked`, text)
+		require.Regexp(t, strings.TrimPrefix(x.nodes[1].URL, "http://")+`\..*: default/old\..*: full\..*: full\. Not checked`, text)
 	})
 	west := x.startSharing(t, "west", "west", true)
 	x.awaitCauses(t, nodeLacksFork, noBuilders, otherGasLimit)
@@ -108,7 +108,7 @@ func startCrossing(t *testing.T) *crossing {
 	x.nodes[0].schedule(t, x.encoder, x.gloas)
 	x.nodes[1].schedule(t, x.encoder, 0)
 	x.cluster = startCluster(t, chain.SecondsPerSlot, chain.SlotsPerEpoch,
-		"--index-all-deposits", "--beacon-api="+x.nodes[0].url+","+x.nodes[1].url,
+		"--index-all-deposits", "--beacon-api="+x.nodes[0].URL+","+x.nodes[1].URL,
 		fmt.Sprint("--genesis-time=", chain.GenesisTime), "--genesis-validators-root="+chain.GenesisValidatorsRoot)
 	x.chain = chain
 	return x

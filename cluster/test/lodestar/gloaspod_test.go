@@ -8,19 +8,18 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -86,38 +85,23 @@ func (c *cluster) startSharing(t *testing.T, name, group string, knowsGloas bool
 }
 
 // scheduleNode is a beacon node that has a configuration and a head, but no blocks.
-type scheduleNode struct {
-	url  string
-	spec atomic.Pointer[json.RawMessage]
-}
+type scheduleNode struct{ *beacontest.Node }
 
 func startScheduleNode(t *testing.T, chain duties.Chain) *scheduleNode {
 	t.Helper()
-	n := &scheduleNode{}
-	n.url = porttest.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		slot := chain.Slot(time.Now())
-		checkpoint := map[string]string{"epoch": strconv.FormatInt(slot/chain.SlotsPerEpoch-2, 10), "root": chain.GenesisValidatorsRoot}
-		data, serves := map[string]any{
-			"spec":    n.spec.Load(),
-			"syncing": map[string]any{"head_slot": strconv.FormatInt(slot, 10), "is_syncing": false},
-			"deposit_contract": map[string]string{
-				"chain_id": strconv.FormatUint(devchain.DefaultChainID, 10), "address": devchain.DepositContract().Hex(),
-			},
-			"genesis": map[string]string{
-				"genesis_time": strconv.FormatInt(chain.GenesisTime, 10), "genesis_validators_root": chain.GenesisValidatorsRoot,
-				"genesis_fork_version": fmt.Sprintf("0x%x", devchain.ForkVersion),
-			},
-			"finality_checkpoints": map[string]any{"current_justified": checkpoint, "finalized": checkpoint},
-			"pending_deposits":     []any{},
-			"validators":           []any{},
-		}[path.Base(r.URL.Path)]
-		if !serves {
-			http.NotFound(w, r)
-			return
+	node := beacontest.Start(t, validator.Network{
+		ChainID: devchain.DefaultChainID, DepositContract: devchain.DepositContract(), ForkVersion: devchain.ForkVersion,
+		GenesisValidatorsRoot: common.HexToHash(chain.GenesisValidatorsRoot),
+	})
+	node.Set(func(n *beacontest.Node) {
+		n.GenesisTime = chain.GenesisTime
+		n.SlotsPerEpoch = uint64(chain.SlotsPerEpoch)
+		n.Before = func() {
+			n.HeadSlot = uint64(chain.Slot(time.Now()))
+			n.FinalizedEpoch = n.HeadSlot/n.SlotsPerEpoch - 2
 		}
-		assert.NoError(t, json.NewEncoder(w).Encode(map[string]any{"execution_optimistic": false, "finalized": true, "data": data}))
-	})).URL
-	return n
+	})
+	return &scheduleNode{node}
 }
 
 // schedule takes the configuration as Lodestar encodes it. The epoch 0 stands for a node that lacks Gloas.
@@ -127,7 +111,7 @@ func (n *scheduleNode) schedule(t *testing.T, encoder standIn, gloas int64) {
 	if gloas != 0 {
 		what += fmt.Sprint("?gloas=", gloas)
 	}
-	var spec json.RawMessage
+	var spec map[string]any
 	require.NoError(t, encoder.get(t, what, &spec))
-	n.spec.Store(&spec)
+	n.Set(func(node *beacontest.Node) { node.Spec = spec })
 }

@@ -3,23 +3,21 @@
 package upgrade
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // useBeaconNode gives the nodes a beacon node for a while. That leaves a key with changed withdrawal credentials and a submitted
@@ -29,12 +27,12 @@ func (r *recording) useBeaconNode() {
 	t.Helper()
 	pubkey, err := validator.ParsePublicKey(signWithSharedKey(t, r.nodes)[sharedKeys-1])
 	require.NoError(t, err)
-	compounding := "0x02" + strings.Repeat("00", 11) + strings.ToLower(local.WithdrawalAddress[2:])
-	node := porttest.NewServer(t, r.beaconNode(pubkey, compounding))
+	compounding := validator.CompoundingCredentials(common.HexToAddress(local.WithdrawalAddress))
+	node := r.startBeaconNode(pubkey, compounding)
 	defer node.Close()
 	flags := r.flags
 	r.restartWith(slices.Concat(flags, []string{"--beacon-api", node.URL}))
-	r.awaitKey("the changed credentials", pubkey, func(k wire.Key) bool { return k.CurrentCredentials == compounding })
+	r.awaitKey("the changed credentials", pubkey, func(k wire.Key) bool { return k.CurrentCredentials == compounding.String() })
 	_, err = r.client.ExitValidator(t.Context(), pubkey, wire.ExitRequest{Submit: true})
 	require.NoError(t, err)
 	r.await("the stop at the unknown fork", func() bool {
@@ -64,38 +62,26 @@ func (r *recording) awaitKey(what string, pubkey validator.PublicKey, done func(
 	})
 }
 
-// beaconNode has one active validator, and runs an unknown fork. It accepts exits, and never includes them.
-func (r *recording) beaconNode(pubkey validator.PublicKey, credentials string) http.HandlerFunc {
+// startBeaconNode starts a node that has one active validator, and runs an unknown fork. It accepts exits, and never includes them.
+func (r *recording) startBeaconNode(pubkey validator.PublicKey, credentials validator.Credentials) *beacontest.Node {
 	chain := r.nodes.Beacon()
-	return func(w http.ResponseWriter, request *http.Request) {
-		data := "[]"
-		switch request.URL.Path {
-		case "/eth/v1/node/syncing":
-			data = fmt.Sprintf(`{"head_slot": "%d", "is_syncing": false}`, chain.Slot(time.Now()))
-		case "/eth/v1/config/deposit_contract":
-			data = fmt.Sprintf(`{"chain_id": "%d", "address": %q}`, r.chain.ChainID(), r.chain.DepositContract().Hex())
-		case "/eth/v1/beacon/genesis":
-			data = fmt.Sprintf(`{"genesis_time": "%d", "genesis_fork_version": "0x%x", "genesis_validators_root": %q}`,
-				chain.GenesisTime, devchain.ForkVersion, chain.GenesisValidatorsRoot)
-		case "/eth/v1/config/spec":
-			data = fmt.Sprintf(`{"SECONDS_PER_SLOT": "%d", "SLOTS_PER_EPOCH": "%d", "UNNAMED_FORK_EPOCH": "1",
-				"CAPELLA_FORK_VERSION": "0x03000000", "SHARD_COMMITTEE_PERIOD": "1", "MAX_SEED_LOOKAHEAD": "4",
-				"MIN_VALIDATOR_WITHDRAWABILITY_DELAY": "256", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256"}`,
-				chain.SecondsPerSlot, chain.SlotsPerEpoch)
-		case "/eth/v1/beacon/states/head/validators":
-			asked, _ := io.ReadAll(request.Body)
-			if bytes.Contains(asked, []byte(pubkey.String())) {
-				data = fmt.Sprintf(`[{"index": "8", "balance": "32000000000", "status": "active_ongoing", "validator": {
-					"pubkey": %q, "withdrawal_credentials": %q, "effective_balance": "32000000000", "slashed": false,
-					"activation_epoch": "0", "exit_epoch": "%[3]d", "withdrawable_epoch": "%[3]d"}}]`,
-					pubkey.String(), credentials, beacon.NotScheduled)
-			}
-		case "/eth/v1/beacon/pool/voluntary_exits", "/eth/v1/beacon/states/head/pending_partial_withdrawals":
-		default:
-			http.NotFound(w, request)
-			return
+	node := beacontest.Start(r.t, validator.Network{
+		ChainID: r.chain.ChainID(), DepositContract: r.chain.DepositContract(), ForkVersion: devchain.ForkVersion,
+		GenesisValidatorsRoot: common.HexToHash(chain.GenesisValidatorsRoot),
+	})
+	node.Set(func(n *beacontest.Node) {
+		n.GenesisTime = chain.GenesisTime
+		n.SlotsPerEpoch = uint64(chain.SlotsPerEpoch)
+		n.Spec = map[string]any{
+			"SECONDS_PER_SLOT": strconv.FormatInt(chain.SecondsPerSlot, 10), "UNNAMED_FORK_EPOCH": "1",
+			"CAPELLA_FORK_VERSION": "0x03000000", "SHARD_COMMITTEE_PERIOD": "1", "MAX_SEED_LOOKAHEAD": "4",
+			"MIN_VALIDATOR_WITHDRAWABILITY_DELAY": "256", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256",
 		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = fmt.Fprintf(w, `{"execution_optimistic": false, "finalized": false, "data": %s}`, data)
-	}
+		n.Validators[pubkey] = &beacontest.Validator{Index: 8, Status: "active_ongoing", EffectiveGwei: 32e9, Credentials: credentials}
+		n.Before = func() {
+			n.HeadSlot = uint64(chain.Slot(time.Now()))
+			n.FinalizedEpoch = n.HeadSlot/n.SlotsPerEpoch - 2
+		}
+	})
+	return node
 }

@@ -14,19 +14,19 @@ func TestKeysAreRetiredByTheFinalizedCheckpoint(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 3)
 	s := newServer(t)
-	s.stake(keys[0], "exited_unslashed") // in epoch 90
-	s.stake(keys[1], "active_slashed")
-	s.stake(keys[2], "exited_unslashed").finalized = "active_exiting"
-	s.set(func(s *server) {
-		s.notFinal = true
-		s.finalizedEpoch = 89
+	s.Stake(keys[0], "exited_unslashed") // in epoch 90
+	s.Stake(keys[1], "active_slashed")
+	s.Stake(keys[2], "exited_unslashed").FinalStatus = "active_exiting"
+	s.Set(func(s *server) {
+		s.NeverFinal = true
+		s.FinalizedEpoch = 89
 	})
 	d, _ := newController(t, s)
 	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
 	require.Empty(t, c.reason(keys[0]))
 	require.Equal(t, fsm.RetiredSlashed, c.reason(keys[1]))
 
-	s.set(func(s *server) { s.finalizedEpoch = 90 })
+	s.Set(func(s *server) { s.FinalizedEpoch = 90 })
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 	require.Empty(t, c.reason(keys[2]))

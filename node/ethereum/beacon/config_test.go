@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/test/timetest"
@@ -54,30 +54,17 @@ func TestConfig(t *testing.T) {
 	require.Error(t, err, "metrics are registered once")
 }
 
-// direct is a transport that calls a handler, because synctest does not support networks.
-type direct struct{ handler http.Handler }
-
-func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body == nil {
-		r.Body = http.NoBody
-	}
-	w := httptest.NewRecorder()
-	d.handler.ServeHTTP(w, r)
-	return w.Result(), nil
-}
-
 func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 	t.Parallel()
-	published() // reads a file, which synctest does not support
 	timetest.Run(t, func(t *testing.T) {
 		c, keys := newCluster(t, 1)
-		s := &server{
-			t: t, validators: map[validator.PublicKey]*staked{}, asked: map[string]int{}, switches: switches{network: testNetwork, isSyncing: true},
-		}
+		s := beacontest.New(t, testNetwork)
+		describeChain(s)
+		s.Syncing = true
 		j := &logtest.Log{}
 		registry := prometheus.NewRegistry()
 		d, err := New(Config{
-			URL: "http://beacon.example", Network: testNetwork, HTTP: &http.Client{Transport: direct{s}},
+			URL: "http://beacon.example", Network: testNetwork, HTTP: &http.Client{Transport: s},
 			Logger: slog.New(slog.NewTextHandler(j, nil)), Metrics: registry,
 		})
 		require.NoError(t, err)
@@ -86,16 +73,16 @@ func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 		go func() { done <- d.Run(ctx, c) }()
 
 		synctest.Wait()
-		require.Equal(t, 1, s.count("/syncing"), "at once")
+		require.Len(t, s.Take("/syncing"), 1, "at once")
 		time.Sleep(3 * Epoch) //nolint:forbidigo // the clock of the bubble
 		synctest.Wait()
-		require.Equal(t, 3, s.count("/syncing"))
+		require.Len(t, s.Take("/syncing"), 3)
 		require.Equal(t, 1, strings.Count(j.String(), "validator check incomplete"), j)
 		require.InDelta(t, 0, testutil.ToFloat64(d.metrics.up.WithLabelValues()), 0)
 		require.InDelta(t, 1, testutil.ToFloat64(d.metrics.problem.WithLabelValues("syncing")), 0)
 
-		s.stake(keys[0], "exited_unslashed")
-		s.set(func(s *server) { s.isSyncing = false })
+		s.Stake(keys[0], "exited_unslashed")
+		s.Set(func(s *server) { s.Syncing = false })
 		time.Sleep(Epoch) //nolint:forbidigo // as above
 		synctest.Wait()
 		require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
@@ -111,9 +98,8 @@ func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 // FuzzAnswer checks that no response causes a panic, and that no validator without an exit epoch
 // counts as ended.
 func FuzzAnswer(f *testing.F) {
-	v := &staked{effective: 32e9}
 	for _, status := range []string{"exited_unslashed", "active_ongoing", "withdrawal_done"} {
-		f.Add(encode(v.response("0x"+strings.Repeat("ab", 48), status)))
+		f.Add([]byte(beacontest.NewValidator(0, status).JSON(validator.PublicKey{0xab})))
 	}
 	f.Add([]byte(`{}`))
 	f.Add([]byte(`null`))

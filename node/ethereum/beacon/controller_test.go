@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -23,9 +24,9 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 4)
 	s := newServer(t)
-	s.stake(keys[0], "active_ongoing")
-	v := s.stake(keys[1], "pending_queued")
-	s.stake(keys[2], "pending_lookahead") // a status of 2026
+	s.Stake(keys[0], "active_ongoing")
+	v := s.Stake(keys[1], "pending_queued")
+	s.Stake(keys[2], "pending_lookahead") // a status of 2026
 	registry := prometheus.NewRegistry()
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Metrics = registry })
 	require.NoError(t, d.sweep(t.Context(), c))
@@ -38,14 +39,14 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	require.Equal(t, "pending_lookahead", c.status(keys[2]))
 	require.Empty(t, c.status(keys[3]), "the chain does not know it yet")
 	require.Len(t, c.proposals(), 1, "one command for one batch")
-	require.Equal(t, 1, s.count("/validators"), "nothing is over, so the finalized state is not asked")
+	require.Len(t, s.Take("/validators"), 1, "nothing is over, so the finalized state is not asked")
 	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.validators.WithLabelValues("active_ongoing")), 0)
 
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Empty(t, c.proposals(), "nothing is new")
-	s.set(func(*server) {
-		v.head = "active_ongoing"
-		v.effective = 31e9
+	s.Set(func(*server) {
+		v.Status = "active_ongoing"
+		v.EffectiveGwei = 31e9
 	})
 	require.NoError(t, d.sweep(t.Context(), c))
 	list := c.proposals()
@@ -53,7 +54,7 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	require.Len(t, list[0].GetObserveValidators().GetValidators(), 1)
 	require.Equal(t, "duty", list[0].GetCaller().GetRole())
 
-	s.set(func(*server) { v.head = "" }) // its block was reorganized
+	s.Set(func(*server) { v.Status = "" }) // its block was reorganized
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Empty(t, c.status(keys[1]))
 }
@@ -84,12 +85,12 @@ func TestRetiredKeys(t *testing.T) {
 			t.Parallel()
 			c, keys := newCluster(t, 2)
 			s := newServer(t)
-			v := s.stake(keys[0], x.head)
-			s.stake(keys[1], "active_ongoing")
-			s.set(func(s *server) {
-				v.finalized = x.finalized
-				v.slashed = x.slashed
-				s.spoil = func(list []any) []any { return list } // allow statuses that the interface does not define
+			v := s.Stake(keys[0], x.head)
+			s.Stake(keys[1], "active_ongoing")
+			s.Set(func(s *server) {
+				v.FinalStatus = x.finalized
+				v.Slashed = x.slashed
+				s.Spoil = func(_, body string) string { return body } // allow statuses that the interface does not define
 			})
 			d, j := newController(t, s)
 			for range 2 { // repeating it changes nothing
@@ -113,7 +114,7 @@ func TestKeyIsRetiredWhenItsExitIsFinal(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 1)
 	s := newServer(t)
-	v := s.stake(keys[0], "active_exiting")
+	v := s.Stake(keys[0], "active_exiting")
 	d, _ := newController(t, s)
 	for _, step := range []struct{ head, finalized, reason string }{
 		{"active_exiting", "active_ongoing", ""},
@@ -124,63 +125,53 @@ func TestKeyIsRetiredWhenItsExitIsFinal(t *testing.T) {
 		{"withdrawal_possible", "exited_unslashed", fsm.RetiredExited},
 		{"withdrawal_done", "withdrawal_done", fsm.RetiredExited},
 	} {
-		s.set(func(*server) {
-			v.head = step.head
-			v.finalized = step.finalized
+		s.Set(func(*server) {
+			v.Status = step.head
+			v.FinalStatus = step.finalized
 		})
 		require.NoError(t, d.sweep(t.Context(), c))
 		require.Equal(t, step.head, c.status(keys[0]))
 		require.Equal(t, step.reason, c.reason(keys[0]), "%v", step)
 	}
 	require.Nil(t, c.View().Allocation("ns", "stock"))
-	s.count("")
+	s.Take("")
 	require.NoError(t, d.sweep(t.Context(), c))
-	require.Zero(t, s.count("/validators"), "there is nothing left to learn of it")
+	require.Empty(t, s.Take("/validators"), "there is nothing left to learn of it")
 }
 
 func TestInvalidProofs(t *testing.T) {
 	t.Parallel()
-	text := func(suffix, body string) func(*server) {
-		return func(s *server) {
-			s.replace = func(path string) string {
-				if strings.HasSuffix(path, suffix) {
-					return body
-				}
-				return ""
-			}
-		}
-	}
 	for name, x := range map[string]struct {
 		change func(*server)
 		err    error
 		status string
 	}{
-		"a node that syncs":               {func(s *server) { s.isSyncing = true }, beaconapi.ErrSyncing, ""},
-		"a node that is optimistic":       {func(s *server) { s.optimisticNode = true }, beaconapi.ErrOptimistic, ""},
-		"a node without execution":        {func(s *server) { s.elOffline = true }, beaconapi.ErrSyncing, ""},
-		"a node that does not tell":       {text("/syncing", `{"data":{}}`), beaconapi.ErrSyncing, ""},
-		"an optimistic answer":            {func(s *server) { s.optimistic = true }, beaconapi.ErrOptimistic, ""},
-		"a state that is not final":       {func(s *server) { s.notFinal = true }, errNotFinal, "exited_unslashed"},
-		"another chain":                   {func(s *server) { s.network.ChainID = 1 }, beaconapi.ErrForeign, ""},
-		"no chain":                        {text("/deposit_contract", `{"data":{}}`), beaconapi.ErrForeign, ""},
-		"another contract":                {func(s *server) { s.network.DepositContract[0] = 1 }, beaconapi.ErrForeign, ""},
-		"another fork version":            {func(s *server) { s.network.ForkVersion[0] = 1 }, beaconapi.ErrForeign, ""},
-		"another genesis":                 {func(s *server) { s.network.GenesisValidatorsRoot[0] = 1 }, beaconapi.ErrForeign, ""},
-		"an answer without optimistic":    {text("/validators", `{"finalized":true,"data":[]}`), beaconapi.ErrOptimistic, ""},
-		"an answer that is no JSON":       {text("/validators", `<html>`), nil, ""},
-		"an answer that is an array":      {text("/validators", `[]`), nil, ""},
-		"an answer that is too long":      {text("/validators", strings.Repeat(" ", beaconapi.MaxResponse)+`{}`), nil, ""},
-		"a node that knows nothing":       {text("/genesis", `null`), beaconapi.ErrForeign, ""},
-		"a contract that is not in hex":   {text("/deposit_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), beaconapi.ErrForeign, ""},
-		"a chain ID that is no number":    {text("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, ""},
-		"answers of an interface to come": {text("/validators", `{"version":"v9"}`), beaconapi.ErrOptimistic, ""},
+		"a node that syncs":               {func(s *server) { s.Syncing = true }, beaconapi.ErrSyncing, ""},
+		"a node that is optimistic":       {func(s *server) { s.Optimistic = true }, beaconapi.ErrOptimistic, ""},
+		"a node without execution":        {func(s *server) { s.ExecutionOffline = true }, beaconapi.ErrSyncing, ""},
+		"a node that does not tell":       {replying("/syncing", `{"data":{}}`), beaconapi.ErrSyncing, ""},
+		"an optimistic answer":            {func(s *server) { s.OptimisticAnswers = true }, beaconapi.ErrOptimistic, ""},
+		"a state that is not final":       {func(s *server) { s.NeverFinal = true }, errNotFinal, "exited_unslashed"},
+		"another chain":                   {func(s *server) { s.Network.ChainID = 1 }, beaconapi.ErrForeign, ""},
+		"no chain":                        {replying("/deposit_contract", `{"data":{}}`), beaconapi.ErrForeign, ""},
+		"another contract":                {func(s *server) { s.Network.DepositContract[0] = 1 }, beaconapi.ErrForeign, ""},
+		"another fork version":            {func(s *server) { s.Network.ForkVersion[0] = 1 }, beaconapi.ErrForeign, ""},
+		"another genesis":                 {func(s *server) { s.Network.GenesisValidatorsRoot[0] = 1 }, beaconapi.ErrForeign, ""},
+		"an answer without optimistic":    {replying("/validators", `{"finalized":true,"data":[]}`), beaconapi.ErrOptimistic, ""},
+		"an answer that is no JSON":       {replying("/validators", `<html>`), nil, ""},
+		"an answer that is an array":      {replying("/validators", `[]`), nil, ""},
+		"an answer that is too long":      {replying("/validators", strings.Repeat(" ", beaconapi.MaxResponse)+`{}`), nil, ""},
+		"a node that knows nothing":       {replying("/genesis", `null`), beaconapi.ErrForeign, ""},
+		"a contract that is not in hex":   {replying("_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), beaconapi.ErrForeign, ""},
+		"a chain ID that is no number":    {replying("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, ""},
+		"answers of an interface to come": {replying("/validators", `{"version":"v9"}`), beaconapi.ErrOptimistic, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, keys := newCluster(t, 1)
 			s := newServer(t)
-			s.stake(keys[0], "exited_unslashed")
-			s.set(x.change)
+			s.Stake(keys[0], "exited_unslashed")
+			s.Set(x.change)
 			d, _ := newController(t, s)
 			err := d.sweep(t.Context(), c)
 			require.Error(t, err)
@@ -192,7 +183,10 @@ func TestInvalidProofs(t *testing.T) {
 			}
 			require.Empty(t, c.reason(keys[0]))
 			require.Equal(t, x.status, c.status(keys[0]))
-			s.set(func(s *server) { s.switches = switches{network: testNetwork} })
+			s.Set(func(s *server) {
+				s.Faults = beacontest.Faults{}
+				s.Network = testNetwork
+			})
 			require.NoError(t, d.sweep(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]), "after the node has recovered")
 		})
@@ -203,25 +197,18 @@ func TestResponseWithoutFinalizedFieldIsNotFinal(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 1)
 	s := newServer(t)
-	v := s.stake(keys[0], "exited_unslashed")
-	body := fmt.Sprintf(`{"execution_optimistic":false,"data":[%s]}`, encode(v.response(hexOf(keys[0]), v.head)))
-	s.set(func(s *server) {
-		s.replace = func(path string) string {
-			if strings.HasSuffix(path, "/validators") {
-				return body
-			}
-			return ""
-		}
-	})
+	v := s.Stake(keys[0], "exited_unslashed")
+	body := fmt.Sprintf(`{"execution_optimistic":false,"data":[%s]}`, v.JSON(validator.PublicKey(keys[0])))
+	s.Set(replying("/validators", body))
 	d, _ := newController(t, s)
 	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
 	require.Empty(t, c.reason(keys[0]))
 	// A finalized head needs no second request.
-	body = strings.Replace(body, `"data"`, `"finalized":true,"data"`, 1)
-	s.count("")
+	s.Set(replying("/validators", strings.Replace(body, `"data"`, `"finalized":true,"data"`, 1)))
+	s.Take("")
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
-	require.Equal(t, 1, s.count("/validators"))
+	require.Len(t, s.Take("/validators"), 1)
 }
 
 // Validators of imported keys can exit while the keys are quarantined.
@@ -236,11 +223,11 @@ func TestImportedKeysAreChecked(t *testing.T) {
 	d, _ := newController(t, s)
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Empty(t, c.status(key), "the chain does not know it yet")
-	s.stake(key, "active_ongoing")
+	s.Stake(key, "active_ongoing")
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Equal(t, "active_ongoing", c.status(key))
 	require.True(t, fsm.IsQuarantinedSinceImport(c.View().Key(key)))
-	s.stake(key, "exited_slashed")
+	s.Stake(key, "exited_slashed")
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Equal(t, fsm.RetiredSlashed, c.reason(key))
 }
@@ -250,7 +237,7 @@ func TestOneCommandPerReason(t *testing.T) {
 	c, keys := newCluster(t, 30)
 	s := newServer(t)
 	for i, key := range keys {
-		s.stake(key, []string{"exited_unslashed", "exited_slashed", "withdrawal_done"}[i%3])
+		s.Stake(key, []string{"exited_unslashed", "exited_slashed", "withdrawal_done"}[i%3])
 	}
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 100 })
 	require.NoError(t, d.sweep(t.Context(), c))
@@ -266,19 +253,26 @@ func TestBatchesCoverEveryKey(t *testing.T) {
 	c, keys := newCluster(t, 103)
 	s := newServer(t)
 	for _, key := range keys {
-		s.stake(key, "active_ongoing")
+		s.Stake(key, "active_ongoing")
 	}
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
 	require.NoError(t, d.sweep(t.Context(), c))
-	require.Equal(t, 11, s.count("/validators"))
-	require.Len(t, s.asked, 103, "and the key without a stake is not asked for")
+	requests := s.Take("/validators")
+	require.Len(t, requests, 11)
+	asked := make(map[string]int)
+	for _, q := range requests {
+		for _, key := range q.Keys {
+			asked[key.String()]++
+		}
+	}
+	require.Len(t, asked, 103, "and the key without a stake is not asked for")
 	for _, key := range keys {
-		require.Equal(t, 1, s.asked[hexOf(key)])
+		require.Equal(t, 1, asked[hexOf(key)])
 		require.Equal(t, "active_ongoing", c.status(key))
 	}
 	empty, _ := newCluster(t, 0)
 	require.NoError(t, d.sweep(t.Context(), empty))
-	require.Zero(t, s.count("/validators"))
+	require.Empty(t, s.Take("/validators"))
 }
 
 func TestFailedProposals(t *testing.T) {
@@ -297,7 +291,7 @@ func TestFailedProposals(t *testing.T) {
 			c, keys := newCluster(t, 4)
 			s := newServer(t)
 			for _, key := range keys {
-				s.stake(key, "active_ongoing")
+				s.Stake(key, "active_ongoing")
 			}
 			d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 1 })
 			first := true
@@ -309,7 +303,7 @@ func TestFailedProposals(t *testing.T) {
 				return nil
 			}
 			require.ErrorIs(t, d.sweep(t.Context(), c), x.err)
-			require.Equal(t, x.asked, s.count("/validators"))
+			require.Len(t, s.Take("/validators"), x.asked)
 			require.Equal(t, x.from, d.from != nil)
 		})
 	}
@@ -319,12 +313,12 @@ func TestRedirectsAreNotFollowedAndSecretsNotLogged(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 1)
 	s := newServer(t)
-	s.stake(keys[0], "exited_unslashed")
+	s.Stake(keys[0], "exited_unslashed")
 	front := httptest.NewServer(http.RedirectHandler(s.URL+"/eth/v1/node/syncing", http.StatusTemporaryRedirect))
 	t.Cleanup(front.Close)
 	d, _ := newController(t, s, func(cfg *Config) { cfg.URL = front.URL })
 	require.ErrorContains(t, d.sweep(t.Context(), c), "HTTP status 307")
-	require.Zero(t, s.count(""), "a redirect was followed")
+	require.Empty(t, s.Take(""), "a redirect was followed")
 
 	const secret = "my-access-key"
 	gone := "http://user:" + secret + "@127.0.0.1:1/" + secret
@@ -341,9 +335,9 @@ func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
 	c, keys := newCluster(t, 3) // with BLS credentials of zeros
 	c.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 	s := newServer(t)
-	s.stake(keys[0], "pending_queued")
-	s.stake(keys[1], "pending_queued").credentials = validator.BLSCredentials(validator.PublicKey{1})
-	s.stake(keys[2], "active_ongoing").credentials = validator.AddressCredentials([20]byte{1}) // its owner can have changed them
+	s.Stake(keys[0], "pending_queued")
+	s.Stake(keys[1], "pending_queued").Credentials = validator.BLSCredentials(validator.PublicKey{1})
+	s.Stake(keys[2], "active_ongoing").Credentials = validator.AddressCredentials([20]byte{1}) // its owner can have changed them
 	d, _ := newController(t, s)
 	require.NoError(t, d.sweep(t.Context(), c))
 	require.Equal(t, []string{"", fsm.RetiredForeign, ""}, []string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})

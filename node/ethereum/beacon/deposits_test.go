@@ -3,24 +3,20 @@ package beacon
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 func answering(t *testing.T, status int, body string) *Deposits {
 	t.Helper()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		_, _ = io.WriteString(w, body)
-	}))
-	t.Cleanup(s.Close)
-	d, err := NewDeposits(Config{URL: s.URL, Network: testNetwork})
+	s := beacontest.New(t, testNetwork)
+	s.Intercept = beacontest.Reply("/", beacontest.Answer{Status: status, Body: body})
+	d, err := NewDeposits(Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}})
 	require.NoError(t, err)
 	return d
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -23,34 +24,33 @@ func (c *cluster) raiseFeatureLevel() {
 // The validator exits in epoch 90, so the committees from epoch 88 and from epoch 96 can have it.
 func TestKeyIsKeptForItsSyncCommittee(t *testing.T) {
 	t.Parallel()
-	const (
-		member  = `["7","0"]`
-		others  = `["7"]`
-		unknown = ""
-	)
+	member := []uint64{7, 0}
+	others := []uint64{7}
+	var unknown []uint64
 	for name, x := range map[string]struct {
-		status, current, next string
-		retiredIn             int
+		status        string
+		current, next []uint64
+		retiredIn     uint64
 	}{
 		"in no committee":         {"exited_unslashed", others, others, 90},
 		"in the current one":      {"exited_unslashed", member, others, 96},
 		"in the next one":         {"exited_unslashed", others, member, 104},
 		"already withdrawn":       {"withdrawal_done", member, member, 104},
 		"the next one is unknown": {"exited_unslashed", others, unknown, 104},
-		"an empty list":           {"exited_unslashed", "[]", others, 96},
+		"an empty list":           {"exited_unslashed", []uint64{}, others, 96},
 		"slashed":                 {"exited_slashed", member, member, 90},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, keys := newCluster(t, 1)
 			s := newServer(t)
-			s.stake(keys[0], x.status)
-			s.set(func(s *server) {
-				s.syncCommittee = func(epoch int) string { return map[int]string{11: x.current, 12: x.next}[epoch/8] }
+			s.Stake(keys[0], x.status)
+			s.Set(func(s *server) {
+				s.SyncCommittee = func(epoch uint64) []uint64 { return map[uint64][]uint64{11: x.current, 12: x.next}[epoch/8] }
 			})
 			d, _ := newController(t, s)
-			for _, epoch := range []int{90, 95, 96, 103, 104} {
-				s.set(func(s *server) { s.finalizedEpoch = epoch })
+			for _, epoch := range []uint64{90, 95, 96, 103, 104} {
+				s.Set(func(s *server) { s.FinalizedEpoch = epoch })
 				require.NoError(t, d.sweep(t.Context(), c))
 				require.Equal(t, epoch >= x.retiredIn, c.reason(keys[0]) != "", "finalized epoch %d", epoch)
 			}
@@ -63,6 +63,10 @@ func TestSyncDutyEnd(t *testing.T) {
 	for exit, want := range map[uint64]uint64{0: 512, 255: 512, 256: 512, 257: 768} {
 		require.Equal(t, want, Rules{}.SyncDutyEnd(exit), "exit in epoch %d", exit)
 	}
+}
+
+func answeringExits(status int) func(*server) {
+	return func(s *server) { s.Intercept = beacontest.Reply("/voluntary_exits", beacontest.Answer{Status: status}) }
 }
 
 func TestExitGoesToAllBeaconNodes(t *testing.T) {
@@ -81,15 +85,15 @@ func TestExitGoesToAllBeaconNodes(t *testing.T) {
 			first := newServer(t)
 			second := newServer(t)
 			foreign := newServer(t)
-			first.set(func(s *server) { s.exitStatus = c.first })
-			second.set(func(s *server) { s.exitStatus = c.second })
-			foreign.set(func(s *server) { s.network.ChainID++ })
+			first.Set(answeringExits(c.first))
+			second.Set(answeringExits(c.second))
+			foreign.Set(func(s *server) { s.Network.ChainID++ })
 			e, err := NewExits(Config{URL: first.URL, Fallbacks: []string{second.URL, foreign.URL}, Network: testNetwork, HTTP: first.Client()})
 			require.NoError(t, err)
 			err = e.Submit(t.Context(), Exit{})
 			require.Equal(t, c.accepted, err == nil, err)
 			require.Equal(t, c.rejected, errors.Is(err, ErrExitRejected), err)
-			require.Zero(t, foreign.count("/voluntary_exits"))
+			require.Empty(t, foreign.Take("/voluntary_exits"))
 		})
 	}
 }
@@ -100,9 +104,9 @@ func TestOnlySubmittedExitsAreSentUntilTheChainShowsThem(t *testing.T) {
 	c.raiseFeatureLevel()
 	first := newServer(t)
 	second := newServer(t)
-	first.stake(keys[0], "active_ongoing")
-	v := first.stake(keys[1], "active_ongoing")
-	first.set(func(s *server) { s.exitStatus = http.StatusBadRequest })
+	first.Stake(keys[0], "active_ongoing")
+	v := first.Stake(keys[1], "active_ongoing")
+	first.Set(answeringExits(http.StatusBadRequest))
 	c.do(&fsmpb.Command{WallMs: 1, Body: &fsmpb.Command_AllowExits{AllowExits: &fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{
 		{Pubkey: keys[0]}, {Pubkey: keys[1], Submit: true, Epoch: 7},
 	}}}})
@@ -127,22 +131,25 @@ func TestOnlySubmittedExitsAreSentUntilTheChainShowsThem(t *testing.T) {
 	}
 	require.ErrorIs(t, leadOnce(), ErrExitRejected)
 	require.ErrorIs(t, leadOnce(), ErrExitRejected)
-	first.set(func(*server) { v.head = "active_exiting" })
+	first.Set(func(*server) { v.Status = "active_exiting" })
 	require.NoError(t, leadOnce())
 
 	signature := secret().Sign(validator.ExitSigningRoot(7, 1, [4]byte{0x40, 0, 0, 0x38}, [32]byte{9}))
 	want := fmt.Sprintf(`{"message":{"epoch":"7","validator_index":"1"},"signature":"%s"}`, signature)
-	second.set(func(s *server) { require.Equal(t, []string{want, want}, s.exits) })
+	exits := second.Take("/voluntary_exits")
+	require.Len(t, exits, 2)
+	require.Equal(t, want, exits[0].Body)
+	require.Equal(t, want, exits[1].Body)
 }
 
 func TestCredentialsAreRecordedWhenTheyChange(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 1)
 	s := newServer(t)
-	v := s.stake(keys[0], "active_ongoing")
+	v := s.Stake(keys[0], "active_ongoing")
 	d, _ := newController(t, s)
 	changed := validator.AddressCredentials([20]byte{5})
-	s.set(func(*server) { v.credentials = changed })
+	s.Set(func(*server) { v.Credentials = changed })
 	require.NoError(t, d.sweep(t.Context(), c), "the feature level is too low")
 	c.raiseFeatureLevel()
 	require.NoError(t, d.sweep(t.Context(), c))

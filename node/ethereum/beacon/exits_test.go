@@ -51,7 +51,8 @@ func TestSubmitExit(t *testing.T) {
 	s := newServer(t)
 	exit := Exit{Epoch: 7, ValidatorIndex: 12}
 	require.NoError(t, newExits(t, s).Submit(t.Context(), exit))
-	require.JSONEq(t, `{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, s.exits[0])
+	sent := s.Take("/voluntary_exits")[0].Body
+	require.JSONEq(t, `{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, sent)
 
 	r := newReplay(t)
 	r.play("/eth/v1/beacon/pool/voluntary_exits", http.StatusBadRequest, "exit_rejected")

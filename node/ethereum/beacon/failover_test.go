@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -18,27 +19,27 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*server){
 		"down":            func(s *server) { s.Close() },
-		"syncing":         func(s *server) { s.isSyncing = true },
-		"optimistic":      func(s *server) { s.optimistic = true },
-		"another network": func(s *server) { s.network.ChainID++ },
-		"standing still":  func(s *server) { s.behind = 4 },
-		"overloaded":      func(s *server) { s.refuse = func([]string) int { return http.StatusServiceUnavailable } },
+		"syncing":         func(s *server) { s.Syncing = true },
+		"optimistic":      func(s *server) { s.OptimisticAnswers = true },
+		"another network": func(s *server) { s.Network.ChainID++ },
+		"standing still":  func(s *server) { s.Lag = 4 },
+		"overloaded":      func(s *server) { s.Intercept = beacontest.Refuse("/validators", http.StatusServiceUnavailable) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, keys := newCluster(t, 2)
 			bad := newServer(t)
 			good := newServer(t)
-			bad.stake(keys[1], "exited_unslashed")
-			good.stake(keys[0], "exited_unslashed")
-			bad.set(fault)
+			bad.Stake(keys[1], "exited_unslashed")
+			good.Stake(keys[0], "exited_unslashed")
+			bad.Set(fault)
 			d, _ := newController(t, bad, func(cfg *Config) { cfg.Fallbacks = []string{good.URL} })
 			require.NoError(t, d.sweep(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 			require.Empty(t, c.reason(keys[1]), "the faulty node was believed")
-			bad.count("")
+			bad.Take("")
 			require.NoError(t, d.sweep(t.Context(), c))
-			require.Zero(t, bad.count(""), "the second node keeps serving")
+			require.Empty(t, bad.Take(""), "the second node keeps serving")
 
 			e, err := NewExits(Config{URL: bad.URL, Fallbacks: []string{good.URL}, Network: testNetwork, HTTP: good.Client()})
 			require.NoError(t, err)
@@ -46,7 +47,7 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "exited_unslashed", v.Status)
 			good.Close()
-			bad.set(func(s *server) { s.isSyncing = s.isSyncing || s.behind > 0 }) // Otherwise it would serve as the last resort.
+			bad.Set(func(s *server) { s.Syncing = s.Syncing || s.Lag > 0 }) // Otherwise it would serve as the last resort.
 			_, err = e.Validator(t.Context(), validator.PublicKey(keys[0]))
 			require.ErrorContains(t, err, bad.Listener.Addr().String())
 			require.ErrorContains(t, err, good.Listener.Addr().String())
@@ -102,12 +103,12 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 	stuck := newServer(t)
 	sound := newServer(t)
 	foreign := newServer(t)
-	stuck.set(func(s *server) { s.behind = 50 })
-	foreign.set(func(s *server) {
-		s.behind = -1000
-		s.network.ChainID++
+	stuck.Set(func(s *server) { s.Lag = 50 })
+	foreign.Set(func(s *server) {
+		s.HeadSlot += 1000
+		s.Network.ChainID++
 	})
-	stuck.stake(keys[0], "pending_queued")
+	stuck.Stake(keys[0], "pending_queued")
 	d, _ := newController(t, stuck, func(cfg *Config) { cfg.Fallbacks = []string{sound.URL, foreign.URL} })
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup

@@ -9,16 +9,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // refusing rejects requests with any of the bad keys.
 func refusing(status int, bad ...[]byte) func(*server) {
 	return func(s *server) {
-		s.refuse = func(ids []string) int {
-			if slices.ContainsFunc(bad, func(b []byte) bool { return slices.Contains(ids, hexOf(b)) }) {
-				return status
+		s.Intercept = func(q beacontest.Request) beacontest.Answer {
+			if slices.ContainsFunc(bad, func(b []byte) bool { return slices.Contains(q.Keys, validator.PublicKey(b)) }) {
+				return beacontest.Refusal(status)
 			}
-			return 0
+			return beacontest.Answer{}
 		}
 	}
 }
@@ -29,9 +31,9 @@ func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 		c, keys := newCluster(t, 100)
 		s := newServer(t)
 		for _, key := range keys {
-			s.stake(key, "exited_unslashed")
+			s.Stake(key, "exited_unslashed")
 		}
-		s.set(refusing(status, keys[7], keys[80]))
+		s.Set(refusing(status, keys[7], keys[80]))
 		d, j := newController(t, s)
 		require.NoError(t, d.sweep(t.Context(), c))
 		for i, key := range keys {
@@ -41,7 +43,7 @@ func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 			}
 			require.Equal(t, want, c.reason(key), "key %d", i)
 		}
-		require.LessOrEqual(t, s.count("/head/validators"), 30)
+		require.LessOrEqual(t, len(s.Take("/head/validators")), 30)
 		require.Equal(t, 1, strings.Count(j.String(), "beacon node rejected key: skipped\" beacon="+d.client.Host+" reason=\""+hexOf(keys[7])), j)
 	}
 }
@@ -51,14 +53,14 @@ func TestTooLargeBatchesAreHalved(t *testing.T) {
 	c, keys := newCluster(t, 100)
 	s := newServer(t)
 	for _, key := range keys {
-		s.stake(key, "active_ongoing")
+		s.Stake(key, "active_ongoing")
 	}
-	s.set(func(s *server) {
-		s.refuse = func(ids []string) int {
-			if len(ids) > 30 {
-				return http.StatusRequestEntityTooLarge
+	s.Set(func(s *server) {
+		s.Intercept = func(q beacontest.Request) beacontest.Answer {
+			if len(q.Keys) > 30 {
+				return beacontest.Refusal(http.StatusRequestEntityTooLarge)
 			}
-			return 0
+			return beacontest.Answer{}
 		}
 	})
 	d, j := newController(t, s)
@@ -76,10 +78,10 @@ func TestRequestsAreLimitedIfAllAreRejected(t *testing.T) {
 	} {
 		c, keys := newCluster(t, 200)
 		s := newServer(t)
-		s.set(refusing(status, keys...))
+		s.Set(refusing(status, keys...))
 		d, j := newController(t, s)
 		require.Error(t, d.sweep(t.Context(), c))
-		require.Equal(t, most, s.count("/validators"), status)
+		require.Len(t, s.Take("/validators"), most, status)
 		require.LessOrEqual(t, strings.Count(j.String(), "\n"), maxInvalidLogged+1)
 	}
 }
@@ -90,9 +92,9 @@ func TestFailedBatchDoesNotAffectOthers(t *testing.T) {
 	sorted := slices.SortedFunc(slices.Values(keys), slices.Compare[[]byte])
 	s := newServer(t)
 	for _, key := range keys {
-		s.stake(key, "exited_unslashed")
+		s.Stake(key, "exited_unslashed")
 	}
-	s.set(refusing(http.StatusServiceUnavailable, sorted[11], sorted[22], sorted[45]))
+	s.Set(refusing(http.StatusServiceUnavailable, sorted[11], sorted[22], sorted[45]))
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
 	require.ErrorContains(t, d.sweep(t.Context(), c), "503")
 	for i, key := range sorted {
@@ -107,19 +109,19 @@ func TestNextSweepContinuesAfterFailedBatches(t *testing.T) {
 	sorted := slices.SortedFunc(slices.Values(keys), slices.Compare[[]byte])
 	s := newServer(t)
 	for _, key := range keys {
-		s.stake(key, "active_ongoing")
+		s.Stake(key, "active_ongoing")
 	}
-	s.set(refusing(http.StatusServiceUnavailable, sorted[10:40]...))
+	s.Set(refusing(http.StatusServiceUnavailable, sorted[10:40]...))
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
 	require.ErrorContains(t, d.sweep(t.Context(), c), "stopped after 3 consecutive failed batches")
-	require.Equal(t, 4, s.count("/validators"))
+	require.Len(t, s.Take("/validators"), 4)
 	require.Empty(t, c.status(sorted[40]))
 	require.NoError(t, d.sweep(t.Context(), c))
-	require.Equal(t, 2, s.count("/validators"), "from where the last one ended")
+	require.Len(t, s.Take("/validators"), 2, "from where the last one ended")
 	require.Equal(t, "active_ongoing", c.status(sorted[59]))
-	s.set(func(s *server) { s.refuse = nil })
+	s.Set(func(s *server) { s.Intercept = nil })
 	require.NoError(t, d.sweep(t.Context(), c))
-	require.Equal(t, 6, s.count("/validators"), "the next sweep starts at the first key")
+	require.Len(t, s.Take("/validators"), 6, "the next sweep starts at the first key")
 	require.Equal(t, "active_ongoing", c.status(sorted[10]))
 }
 
@@ -164,16 +166,16 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 			c, keys := newCluster(t, 3)
 			s := newServer(t)
 			for _, key := range keys {
-				s.stake(key, "active_exiting")
+				s.Stake(key, "active_exiting")
 			}
 			d, j := newController(t, s)
 			require.NoError(t, d.sweep(t.Context(), c))
-			s.set(func(s *server) {
-				for _, v := range s.validators {
-					v.head = "exited_unslashed"
-					v.finalized = "exited_unslashed"
+			s.Set(func(s *server) {
+				for _, v := range s.Validators {
+					v.Status = "exited_unslashed"
+					v.FinalStatus = "exited_unslashed"
 				}
-				s.spoil = func(list []any) []any {
+				s.Spoil = editValidators(t, func(list []any) []any {
 					for _, item := range list {
 						v, ok := item.(map[string]any)
 						require.True(t, ok)
@@ -182,7 +184,7 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 						}
 					}
 					return list
-				}
+				})
 			})
 			require.NoError(t, d.sweep(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
@@ -200,11 +202,11 @@ func TestDuplicateValidators(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 2)
 	s := newServer(t)
-	s.stake(keys[0], "exited_unslashed")
-	s.stake(keys[1], "exited_unslashed")
+	s.Stake(keys[0], "exited_unslashed")
+	s.Stake(keys[1], "exited_unslashed")
 	for copies := 2; copies <= 3; copies++ {
-		s.set(func(s *server) {
-			s.spoil = func(list []any) []any {
+		s.Set(func(s *server) {
+			s.Spoil = editValidators(t, func(list []any) []any {
 				for _, item := range slices.Clone(list) {
 					v, ok := item.(map[string]any)
 					require.True(t, ok)
@@ -215,7 +217,7 @@ func TestDuplicateValidators(t *testing.T) {
 					}
 				}
 				return append(list, "not even an object", nil)
-			}
+			})
 		})
 		d, _ := newController(t, s)
 		require.NoError(t, d.sweep(t.Context(), c))

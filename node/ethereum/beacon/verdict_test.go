@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -22,10 +23,10 @@ var (
 
 // giveValidators has the validators 0 and 1. The source's credentials begin with the prefix.
 func (r *replay) giveValidators(prefix byte, status, withdrawable string) {
-	source := string(encode((&staked{effective: 32e9, credentials: validator.Credentials{prefix}}).response(sourceKey.String(), status)))
-	source = strings.Replace(source, `"95"`, `"`+withdrawable+`"`, 1)
-	r.give(pathValidators, "["+source+","+string(encode((&staked{index: 1, effective: 32e9}).response(targetKey.String(),
-		"active_ongoing")))+"]")
+	v := beacontest.NewValidator(0, status)
+	v.Credentials = validator.Credentials{prefix}
+	source := strings.Replace(v.JSON(sourceKey), `"95"`, `"`+withdrawable+`"`, 1)
+	r.give(pathValidators, "["+source+","+beacontest.NewValidator(1, "active_ongoing").JSON(targetKey)+"]")
 }
 
 func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {

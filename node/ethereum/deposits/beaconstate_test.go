@@ -3,6 +3,7 @@ package deposits
 import (
 	"context"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -12,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/statetest"
@@ -24,12 +26,10 @@ const (
 	mainnetPending    = 50_000
 )
 
-type beaconState = chaintest.BeaconState
-
 // useBeacon gives later controllers a beacon node.
-func (s *scene) useBeacon(validators, pending uint64) *chaintest.Beacon {
+func (s *scene) useBeacon(validators, pending uint64) *chainBeacon {
 	s.t.Helper()
-	b := chaintest.NewBeacon(s.Chain, validators, pending)
+	b := newBeacon(s.t, s.Chain, validators, pending)
 	var err error
 	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{URL: b.URL, Network: s.cfg.Network})
 	require.NoError(s.t, err)
@@ -61,15 +61,11 @@ func testPrunedHistory(t *testing.T, fork string, rules chaintest.Fork, validato
 	t.Helper()
 	s := freshScene(t, chaintest.NewChainAt(t, rules, chaintest.EarlierDeposits(int64(validators+pending))), 1)
 	b := s.useBeacon(validators, pending)
+	b.Set(func(node *beacontest.Node) { node.Fork = fork })
 	s.deposited(1, 0) // pending, processed
 	s.Front.Prune(b.Finalize())
 	s.deposited(2) // just included
-	requests := make(map[string]int)
-	b.Set(func(state *beaconState) {
-		state.ProcessLast()
-		state.After = func(_ *beaconState, name string) { requests[name]++ }
-		state.Fork = fork
-	})
+	b.Set(processLast)
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
@@ -79,18 +75,13 @@ func testPrunedHistory(t *testing.T, fork string, rules chaintest.Fork, validato
 	s.runUntilStable(d, leader)
 	s.requirePaid(1)
 	require.Empty(t, s.Status(), s.Detail())
-	b.Set(func(*beaconState) {
-		require.Equal(t, 1, requests["pending_deposits"])
-		clear(requests)
-	})
+	require.Len(t, b.Take("/pending_deposits"), 1)
 
 	s.Front.Prune(b.Finalize())
 	s.Ask("b", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	s.requirePaid(2)
-	b.Set(func(*beaconState) {
-		require.Equal(t, 1, requests["validators"], "a new member asks only for the new key")
-	})
+	require.Len(t, b.Take("/validators"), 1, "a new member asks only for the new key")
 }
 
 // The finalized state changes between any two requests.
@@ -103,17 +94,17 @@ func TestDepositThatLeavesTheQueueIsFound(t *testing.T) {
 		b := s.useBeacon(0, 0)
 		n := 0
 		c.Front.Prune(b.Finalize())
-		b.Set(func(state *beaconState) {
-			state.After = func(state *beaconState, _ string) {
+		b.Set(func(node *beacontest.Node) {
+			node.After = func(beacontest.Request) {
 				n++
 				if n == at {
-					state.ProcessLast()
+					processLast(node)
 				}
 			}
 		})
 		require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
 		require.Equal(t, []uint64{0}, s.adopted(), "after request %d", at)
-		b.Set(func(*beaconState) { reached = n >= at })
+		b.Set(func(*beacontest.Node) { reached = n >= at })
 	}
 }
 
@@ -122,27 +113,34 @@ func TestDepositsWaitForTheBeaconNode(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	b := s.useBeacon(0, 0)
 	leader := s.Begin()
-	var old, good beaconState
+	var old, good beacontest.State
 	b.Finalize()
-	b.Set(func(state *beaconState) { old = *state })
+	b.Set(func(node *beacontest.Node) { old = node.State })
 	b.Finalize()
-	b.Set(func(state *beaconState) { good = *state })
+	b.Set(func(node *beacontest.Node) { good = node.State })
+	resetTo := func(chain beacontest.State) {
+		b.Set(func(node *beacontest.Node) {
+			node.State = chain
+			node.Faults = beacontest.Faults{NeverFinal: true}
+		})
+	}
 	running := s.controller()
 	require.NoError(t, running.pass(t.Context(), leader))
 	s.Ask("a", 1)
-	for code, fault := range map[waiting.Code]func(*beaconState){
-		waiting.BeaconUnreachable: func(state *beaconState) { state.Down = true },
-		waiting.BeaconSyncing:     func(state *beaconState) { state.Syncing = true },
-		waiting.BeaconOptimistic:  func(state *beaconState) { state.Optimistic = true },
-		waiting.BeaconDisagrees:   func(state *beaconState) { state.Hash[0]++ },
+	for code, fault := range map[waiting.Code]func(*beacontest.Node){
+		waiting.BeaconUnreachable: func(node *beacontest.Node) { node.Down = true },
+		waiting.BeaconSyncing:     func(node *beacontest.Node) { node.Syncing = true },
+		waiting.BeaconOptimistic:  func(node *beacontest.Node) { node.Optimistic = true },
+		waiting.BeaconDisagrees:   func(node *beacontest.Node) { node.Final.Payload.Hash[0]++ },
 	} {
-		b.Set(func(state *beaconState) { *state = good; fault(state) })
+		resetTo(good)
+		b.Set(fault)
 		s.requireWaits(running, leader, code)
 		s.requireWaits(s.controller(), leader, code)
 	}
-	b.Set(func(state *beaconState) { *state = old }) // older than the queue that was read
+	resetTo(old) // older than the queue that was read
 	s.requireWaits(running, leader, waiting.BeaconSyncing)
-	b.Set(func(state *beaconState) { *state = good })
+	resetTo(good)
 	s.runUntilStable(running, leader)
 	s.requirePaid(1)
 }
@@ -151,10 +149,10 @@ func TestEventsAreReadIfTheBeaconStateLacksDeposits(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
 	freshScene(t, c, 1).deposited(0)
-	for name, change := range map[string]func(*beaconState){
-		"before Electra":     func(state *beaconState) { state.Fork = "deneb" },
-		"soon after Electra": func(state *beaconState) { state.ElectraEpoch = 1 },
-		"nothing finalized":  func(state *beaconState) { state.Number = 0 },
+	for name, change := range map[string]func(*beacontest.Node){
+		"before Electra":     func(node *beacontest.Node) { node.Fork = "deneb" },
+		"soon after Electra": func(node *beacontest.Node) { node.Spec["ELECTRA_FORK_EPOCH"] = "1" },
+		"nothing finalized":  func(node *beacontest.Node) { node.Final.Payload.Number = 0 },
 	} {
 		s := freshScene(t, c, 1)
 		b := s.useBeacon(0, 0)
@@ -177,7 +175,7 @@ func TestCompleteIndexNeedsTheBeaconNodeOnlyForPrunedBlocks(t *testing.T) {
 	require.NoError(t, d.Index().Close())
 
 	b := s.useBeacon(0, 0)
-	b.Set(func(state *beaconState) { state.Down = true })
+	b.Set(func(node *beacontest.Node) { node.Down = true })
 	d = s.controller()
 	leader := s.Begin()
 	s.Ask("a", 1)
@@ -187,7 +185,7 @@ func TestCompleteIndexNeedsTheBeaconNodeOnlyForPrunedBlocks(t *testing.T) {
 	s.deposited(1)
 	first := b.Finalize()
 	s.Front.Forget(func(l *types.Log) bool { return l.BlockNumber >= first })
-	b.Set(func(state *beaconState) { state.Down = false })
+	b.Set(func(node *beacontest.Node) { node.Down = false })
 	s.Ask("b", 1)
 	s.runUntilStable(d, leader)
 	require.Equal(t, []uint64{0, 2}, s.paidIndexes())
@@ -298,7 +296,7 @@ func TestImportedKeysWithPrunedHistory(t *testing.T) {
 // first deposit is sent, with the full search and the poll interval of public networks.
 func BenchmarkFirstDeposit(b *testing.B) {
 	c := chaintest.NewChain(b, chaintest.EarlierDeposits(mainnetValidators+mainnetPending))
-	node := chaintest.NewBeacon(c, mainnetValidators, mainnetPending)
+	node := newBeacon(b, c, mainnetValidators, mainnetPending)
 	source, err := beacon.NewDeposits(beacon.Config{URL: node.URL, Network: c.Network()})
 	require.NoError(b, err)
 	c.Front.Prune(node.Finalize())
@@ -336,10 +334,10 @@ func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
 	b.Finalize()
 	d := s.controller()
 	s.runUntilStable(d, leader) // the search for existing deposits looks up the first keys
-	b.Set(func(state *beaconState) { state.Down = true })
+	b.Set(func(node *beacontest.Node) { node.Down = true })
 	s.Ask("a", 1)
 	s.requireWaits(d, leader, waiting.BeaconUnreachable)
-	b.Set(func(state *beaconState) { state.Down = false })
+	b.Set(func(node *beacontest.Node) { node.Down = false })
 	s.runUntilStable(d, leader)
 	s.requirePaid(1)
 }
@@ -348,18 +346,18 @@ func TestNoDepositIsSignedFromACachedAnswer(t *testing.T) {
 func TestQueueAndValidatorsComeFromOneBeaconNode(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	first := chaintest.NewBeacon(s.Chain, 0, 0)
-	second := chaintest.NewBeacon(s.Chain, 0, 0)
+	first := newBeacon(s.t, s.Chain, 0, 0)
+	second := newBeacon(s.t, s.Chain, 0, 0)
 	s.deposited(0)
 	second.Finalize()
-	var behind beaconState
-	second.Set(func(state *beaconState) { behind = *state })
+	var behind beacontest.State
+	second.Set(func(node *beacontest.Node) { behind = node.State })
 	first.Finalize()
-	first.Set(func(state *beaconState) {
-		state.Number = behind.Number
-		state.Hash = behind.Hash
-		state.ProcessLast()
-		state.After = func(state *beaconState, name string) { state.Down = name == "pending_deposits" }
+	first.Set(func(node *beacontest.Node) {
+		node.HeadSlot = behind.HeadSlot
+		node.Final = behind.Final
+		processLast(node)
+		node.After = func(q beacontest.Request) { node.Down = strings.HasSuffix(q.Path, "/pending_deposits") }
 	})
 	var err error
 	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{URL: first.URL, Fallbacks: []string{second.URL}, Network: s.cfg.Network})

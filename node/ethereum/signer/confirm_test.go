@@ -1,15 +1,13 @@
 package signer
 
 import (
-	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -19,16 +17,14 @@ func TestUnconfirmedVoteNeverReachesTheLog(t *testing.T) {
 	confirmed := thisEpoch
 	confirmed.SourceRoot = [32]byte{1}
 	confirmed.TargetRoot = [32]byte{2}
-	// One answer serves for both of the confirmer's requests.
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":false,`+
-			`"source":{"epoch":"99","root":"0x%x"},"target":{"epoch":"100","root":"0x%x"}}}`,
-			confirmed.Slot, confirmed.SourceRoot, confirmed.TargetRoot)
-	}))
-	t.Cleanup(node.Close)
+	node := beacontest.Start(t, validator.Network{ChainID: 1})
+	node.Set(func(n *beacontest.Node) {
+		n.HeadSlot = confirmed.Slot
+		n.Vote = func(uint64) (source, target beacontest.Root) { return confirmed.SourceRoot, confirmed.TargetRoot }
+	})
 	c := newCluster(t, func(cfg *Config) {
 		var err error
-		cfg.Confirmer, err = beacon.NewConfirmer(beacon.Config{URL: node.URL, Network: validator.Network{ChainID: 1}},
+		cfg.Confirmer, err = beacon.NewConfirmer(beacon.Config{URL: node.URL, Network: node.Network},
 			beacon.Confirmation{Needed: 1, Mode: beacon.Strict}, cfg.Chain.GenesisTime, time.Hour, 32)
 		require.NoError(t, err)
 	})

@@ -2,14 +2,13 @@ package signer
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/rafttest"
@@ -18,15 +17,17 @@ import (
 // newForkedCluster has a beacon node on which version 0x08000000 has replaced 0x07000000 in slot 3200, the first of epoch 100.
 func newForkedCluster(t *testing.T) cluster {
 	t.Helper()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"data":{"head_slot":"3200","is_syncing":false,"chain_id":"1","address":"0x%040x",`+
-			`"GENESIS_FORK_VERSION":"0x00000000","SLOTS_PER_EPOCH":"32","FULU_FORK_EPOCH":"0","FULU_FORK_VERSION":"0x07000000",`+
-			`"GLOAS_FORK_EPOCH":"100","GLOAS_FORK_VERSION":"0x08000000"}}`, 0)
-	}))
-	t.Cleanup(node.Close)
+	node := beacontest.Start(t, validator.Network{ChainID: 1})
+	node.Set(func(n *beacontest.Node) {
+		n.HeadSlot = 3200
+		n.Spec = map[string]any{
+			"GENESIS_FORK_VERSION": "0x00000000", "FULU_FORK_EPOCH": "0", "FULU_FORK_VERSION": "0x07000000",
+			"GLOAS_FORK_EPOCH": "100", "GLOAS_FORK_VERSION": "0x08000000",
+		}
+	})
 	c := newCluster(t, func(cfg *Config) {
 		var err error
-		cfg.ForkVersions, err = beacon.NewForkVersions(beacon.Config{URL: node.URL, Network: validator.Network{ChainID: 1}},
+		cfg.ForkVersions, err = beacon.NewForkVersions(beacon.Config{URL: node.URL, Network: node.Network},
 			cfg.Chain.GenesisTime, time.Hour, 32)
 		require.NoError(t, err)
 	})

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
@@ -41,28 +39,26 @@ type jury struct {
 	t       *testing.T
 	genesis time.Time
 
-	mu    sync.Mutex
-	nodes []string
-	// blockAfter is when in a slot the nodes get its block, and delays is how long each takes to answer.
-	blockAfter time.Duration
-	delays     map[int]time.Duration
-	// asked has the time within the slot of each request for attestation data.
-	asked []time.Duration
+	nodes beaconNodes
+	// asked has the requests for attestation data.
+	asked []beacontest.Request
 }
 
 // withJury runs a test that begins one second into the fifth slot of epoch 10.
-func withJury(t *testing.T, settings Confirmation, nodes []string, test func(*jury)) {
+func withJury(t *testing.T, settings Confirmation, behaviors []string, test func(*jury)) {
 	t.Helper()
 	timetest.Run(t, func(t *testing.T) {
 		t.Helper()
+		nodes, cfg := newNodes(t, len(behaviors))
 		j := &jury{t: t, nodes: nodes, genesis: time.Now().Add(-(10*32+4)*confirmSlot - time.Second)}
-		cfg := beaconapi.Config{URL: "http://0", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: j}}
-		for i := 1; i < len(nodes); i++ {
-			cfg.Fallbacks = append(cfg.Fallbacks, fmt.Sprint("http://", i))
-		}
 		var err error
 		j.Confirmer, err = NewConfirmer(cfg, settings, j.genesis, confirmSlot, 32)
 		require.NoError(t, err)
+		for _, n := range nodes {
+			n.Spec = map[string]any{"GLOAS_FORK_EPOCH": "20", "ATTESTATION_DUE_BPS_GLOAS": "2500"}
+		}
+		j.become(behaviors...)
+		j.getBlocksAfter(0)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -72,64 +68,44 @@ func withJury(t *testing.T, settings Confirmation, nodes []string, test func(*ju
 	})
 }
 
-func (j *jury) set(change func()) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	change()
+// getBlocksAfter sets when in a slot the nodes get its block.
+func (j *jury) getBlocksAfter(wait time.Duration) {
+	for _, node := range j.nodes {
+		node.Set(func(n *beacontest.Node) {
+			n.Before = func() { n.HeadSlot = j.clock.SlotAt(time.Now().Add(-wait)) }
+		})
+	}
 }
 
-// questions returns the field asked, once all beacon nodes that can answer have done so.
-func (j *jury) questions() []time.Duration {
+func (j *jury) slowDown(node int, delay time.Duration) {
+	j.nodes[node].Set(func(n *beacontest.Node) { n.Delay = delay })
+}
+
+// questions returns the time within the slot of each request for attestation data, once all nodes that can answer have done so.
+func (j *jury) questions() (times []time.Duration) {
 	synctest.Wait()
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.asked)
+	for _, n := range j.nodes {
+		j.asked = append(j.asked, n.Take("/attestation_data")...)
+	}
+	slices.SortFunc(j.asked, func(a, b beacontest.Request) int { return a.At.Compare(b.At) })
+	for _, q := range j.asked {
+		times = append(times, q.At.Sub(j.genesis)%confirmSlot)
+	}
+	return times
 }
 
 // become first lets the queries that have begun meet the former behaviors.
-func (j *jury) become(nodes ...string) {
+func (j *jury) become(behaviors ...string) {
 	synctest.Wait()
-	j.set(func() { j.nodes = nodes })
-}
-
-func (j *jury) RoundTrip(r *http.Request) (*http.Response, error) {
-	i, _ := strconv.Atoi(r.URL.Host)
-	slot := j.clock.SlotAt(time.Now())
-	within := time.Since(j.clock.TimeOf(slot))
-	forVote := strings.HasSuffix(r.URL.Path, "/attestation_data")
-	j.mu.Lock()
-	behavior := j.nodes[i]
-	delay := j.delays[i]
-	head := slot
-	if within < j.blockAfter {
-		head--
+	for i, is := range behaviors {
+		j.nodes[i].Set(func(n *beacontest.Node) {
+			n.Faults = beacontest.Faults{Syncing: is == isSyncing, ExecutionOffline: is == isOffline, Hangs: is == hangs}
+			if is == isDown {
+				n.Intercept = beacontest.Refuse("/", http.StatusBadGateway)
+			}
+			n.Vote = func(uint64) (source, target beacontest.Root) { return beacontest.Root{is[0]}, beacontest.Root{is[1]} }
+		})
 	}
-	if forVote {
-		j.asked = append(j.asked, within)
-	}
-	j.mu.Unlock()
-	if behavior == hangs {
-		delay = time.Hour
-	}
-	select {
-	case <-r.Context().Done():
-		return nil, r.Context().Err()
-	case <-time.After(delay):
-	}
-	w := httptest.NewRecorder()
-	switch {
-	case behavior == isDown:
-		w.WriteHeader(http.StatusBadGateway)
-	case strings.HasSuffix(r.URL.Path, "/spec"):
-		fmt.Fprint(w, `{"data":{"GLOAS_FORK_EPOCH":"20","ATTESTATION_DUE_BPS_GLOAS":"2500"}}`)
-	case forVote:
-		v := j.voteFor(behavior)
-		fmt.Fprintf(w, `{"data":{"source":{"epoch":"%d","root":"0x%x"},"target":{"epoch":"%d","root":"0x%x"}}}`,
-			v.Source.Epoch, v.Source.Root, v.Target.Epoch, v.Target.Root)
-	default:
-		fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":%t,"el_offline":%t}}`, head, behavior == isSyncing, behavior == isOffline)
-	}
-	return w.Result(), nil
 }
 
 func (j *jury) voteFor(chain string) Vote {
@@ -236,7 +212,8 @@ func TestRefusalHasTheViewOfEachBeaconNode(t *testing.T) {
 func TestOnlyTheFirstVoteOfAnEpochWaitsAndOnlyForTheNeededAnswers(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, hangs, right}, func(j *jury) {
-		j.set(func() { j.delays = map[int]time.Duration{0: 10 * time.Millisecond, 2: 40 * time.Millisecond} })
+		j.slowDown(0, 10*time.Millisecond)
+		j.slowDown(2, 40*time.Millisecond)
 		j.requireSigned(right, 80*time.Millisecond)
 		j.goTo(10, 10)
 		var inventing sync.WaitGroup
@@ -309,7 +286,7 @@ func TestBeaconNodesThatBeginToSyncTogetherAreSilent(t *testing.T) {
 func TestVoteWaitsForTheBlockUntilTheDeadlineOfItsFork(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
-		j.set(func() { j.blockAfter = 3300 * time.Millisecond })
+		j.getBlocksAfter(3300 * time.Millisecond)
 		j.goTo(19, 0)
 		j.requireSigned(right, 2300*time.Millisecond)
 		j.goTo(20, 0)
@@ -341,14 +318,14 @@ func TestOnlyTheSourceCountsInTheFirstTwoSlots(t *testing.T) {
 func TestBeaconNodeIsAskedOnlyWithTheBlockOrWhenVotesAreDue(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
-		j.set(func() { j.blockAfter = 1200 * time.Millisecond })
+		j.getBlocksAfter(1200 * time.Millisecond)
 		j.requireSigned(right, 200*time.Millisecond)
 		j.goTo(10, 31)
 		early := 1200 * time.Millisecond
 		require.Equal(j.t, []time.Duration{early, early, early, confirmSlot / 2, confirmSlot / 2, confirmSlot / 2}, j.questions())
 
 		// A pod on another chain can have a block that the beacon nodes never accept.
-		j.set(func() { j.blockAfter = confirmSlot })
+		j.getBlocksAfter(confirmSlot)
 		j.goTo(11, 0)
 		j.requireError(wrong, ErrUndecided)
 		j.requireError(wrong, ErrUnconfirmed)
@@ -361,7 +338,7 @@ func TestLastAnswerStandsWhileABeaconNodeAwaitsTheBlock(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, isDown, isDown}, func(j *jury) {
 		j.requireSigned(right, 0)
-		j.set(func() { j.blockAfter = confirmSlot })
+		j.getBlocksAfter(confirmSlot)
 		j.goTo(10, 5)
 		j.requireSigned(right, 0)
 		j.requireError(wrong, ErrUnconfirmed)
@@ -382,19 +359,18 @@ func TestShortRequestsReachADecision(t *testing.T) {
 		return err
 	}
 	withJury(t, twoOfThree, []string{right, hangs, hangs}, func(j *jury) {
-		j.set(func() { j.delays = map[int]time.Duration{0: 220 * time.Millisecond} })
+		j.slowDown(0, 220*time.Millisecond)
 		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed, "a slow beacon node is heard")
 		require.NoError(j.t, repeat(j, right))
-		j.set(func() { j.blockAfter = confirmSlot })
+		j.getBlocksAfter(confirmSlot)
 		j.goTo(10, 5)
 		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed, "the block cannot bring enough confirmations")
 	})
 	withJury(t, Confirmation{1, Enforce}, []string{right}, func(j *jury) {
-		j.set(func() { j.blockAfter = confirmSlot })
+		j.getBlocksAfter(confirmSlot)
 		<-time.After(2500 * time.Millisecond)
 		// Its last two answers, when attestations are due, take 0.8 s together.
-		slowDown := func() { j.delays = map[int]time.Duration{0: 400 * time.Millisecond} }
-		time.AfterFunc(475*time.Millisecond, func() { j.set(slowDown) })
+		time.AfterFunc(475*time.Millisecond, func() { j.slowDown(0, 400*time.Millisecond) })
 		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed)
 	})
 }

@@ -2,8 +2,7 @@ package confirm
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
+	"maps"
 	"strconv"
 	"sync"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
@@ -23,55 +22,43 @@ var (
 	gloasVersion = [4]byte{8}
 )
 
-// forkNode is a simulated beacon node with epochs of eight slots.
+// forkNode describes a beacon node with epochs of eight slots.
 type forkNode struct {
-	gloasEpoch, head uint64
-	syncing, hangs   bool
-	// fields replace those of its answer.
-	fields string
+	gloasEpoch, head    uint64
+	syncing, hangs      bool
+	optimistic, foreign bool
+	// spec replaces constants of its configuration.
+	spec map[string]any
 }
 
-// forkNodes serves each node under its index as the port. One answer has the fields of all requests.
-type forkNodes struct {
-	mu       sync.Mutex
-	list     []forkNode
-	requests int
-}
-
-func (n *forkNodes) RoundTrip(r *http.Request) (*http.Response, error) {
-	port, _ := strconv.Atoi(r.URL.Port())
-	n.mu.Lock()
-	node := n.list[port-1]
-	n.requests++
-	n.mu.Unlock()
-	if node.hangs {
-		<-r.Context().Done()
-		return nil, r.Context().Err()
+func (f forkNode) apply(n *beacontest.Node) {
+	n.Faults = beacontest.Faults{Syncing: f.syncing, Hangs: f.hangs, Optimistic: f.optimistic}
+	n.HeadSlot = f.head
+	n.Network = testNetwork
+	if f.foreign {
+		n.Network.ChainID++
 	}
-	w := httptest.NewRecorder()
-	fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":%t,"chain_id":"1","address":"0x%040x","genesis_fork_version":"0x00000000",`+
-		`"SLOTS_PER_EPOCH":"8","FULU_FORK_EPOCH":"0","FULU_FORK_VERSION":"0x%x","GLOAS_FORK_EPOCH":"%d","GLOAS_FORK_VERSION":"0x%x"%s}}`,
-		node.head, node.syncing, 0, fuluVersion, node.gloasEpoch, gloasVersion, node.fields)
-	return w.Result(), nil
+	n.SlotsPerEpoch = 8
+	n.Spec = map[string]any{
+		"FULU_FORK_EPOCH": "0", "FULU_FORK_VERSION": fmt.Sprintf("%#x", fuluVersion),
+		"GLOAS_FORK_EPOCH": strconv.FormatUint(f.gloasEpoch, 10), "GLOAS_FORK_VERSION": fmt.Sprintf("%#x", gloasVersion),
+	}
+	maps.Copy(n.Spec, f.spec)
 }
 
-// set replaces the nodes, and returns the number of requests since the last call.
-func (n *forkNodes) set(list ...forkNode) (requests int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	requests = n.requests
-	n.requests = 0
-	n.list = list
+// set changes the nodes, and returns the number of requests since the last call.
+func (nodes beaconNodes) set(list ...forkNode) (requests int) {
+	for i, n := range nodes {
+		requests += len(n.Take(""))
+		n.Set(list[i].apply)
+	}
 	return requests
 }
 
-func followForks(t *testing.T, list ...forkNode) (*ForkVersions, *forkNodes) {
+func followForks(t *testing.T, list ...forkNode) (*ForkVersions, beaconNodes) {
 	t.Helper()
-	nodes := &forkNodes{list: list}
-	cfg := beaconapi.Config{URL: "http://127.0.0.1:1", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: nodes}}
-	for i := range list[1:] {
-		cfg.Fallbacks = append(cfg.Fallbacks, fmt.Sprint("http://127.0.0.1:", i+2))
-	}
+	nodes, cfg := newNodes(t, len(list))
+	nodes.set(list...)
 	f, err := NewForkVersions(cfg, time.Now(), time.Second, 8)
 	require.NoError(t, err)
 	var running sync.WaitGroup
@@ -90,7 +77,9 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 	t.Parallel()
 	hanging := forkNode{hangs: true}
 	postponed := forkNode{gloasEpoch: 20, head: 80}
-	with := func(fields string) forkNode { return forkNode{gloasEpoch: 10, head: 80, fields: "," + fields} }
+	with := func(name, value string) forkNode {
+		return forkNode{gloasEpoch: 10, head: 80, spec: map[string]any{name: value}}
+	}
 	for name, tc := range map[string]struct {
 		// steps has the states that the beacon nodes go through.
 		steps   [][]forkNode
@@ -104,16 +93,16 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 		"none has a block":              {[][]forkNode{{beforeFork}}, false},
 		"one lacks a block":             {[][]forkNode{{afterFork, beforeFork}}, false},
 		"one has another epoch":         {[][]forkNode{{postponed, afterFork}}, false},
-		"one has another version":       {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x09000000"`), afterFork}}, false},
+		"one has another version":       {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x09000000"), afterFork}}, false},
 		"one without the fork syncs":    {[][]forkNode{{afterFork, {gloasEpoch: uint64(beaconapi.FarFuture), syncing: true}}}, false},
 		"one disagreed and went down":   {[][]forkNode{{afterFork, postponed}, {afterFork, hanging}}, false},
 		"the fork is called off":        {[][]forkNode{{afterFork}, {postponed}}, false},
 		"all went down":                 {[][]forkNode{{afterFork}, {hanging}}, false},
-		"the block is not verified":     {[][]forkNode{{with(`"is_optimistic":true`)}}, false},
-		"another network":               {[][]forkNode{{with(`"chain_id":"2"`)}}, false},
-		"another length of epochs":      {[][]forkNode{{with(`"SLOTS_PER_EPOCH":"32"`)}}, false},
-		"a malformed version":           {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x08"`)}}, false},
-		"the fork keeps the version":    {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x07000000"`)}}, false},
+		"the block is not verified":     {[][]forkNode{{{gloasEpoch: 10, head: 80, optimistic: true}}}, false},
+		"another network":               {[][]forkNode{{{gloasEpoch: 10, head: 80, foreign: true}}}, false},
+		"another length of epochs":      {[][]forkNode{{with("SLOTS_PER_EPOCH", "32")}}, false},
+		"a malformed version":           {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x08")}}, false},
+		"the fork keeps the version":    {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x07000000")}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

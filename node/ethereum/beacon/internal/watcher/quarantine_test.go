@@ -1,7 +1,6 @@
 package watcher
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -10,18 +9,18 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 )
 
 func TestQuarantineEndsAfterTwoWholeEpochsWithoutActivity(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*watched){
 		"blocks alone":       func(*watched) {},
-		"no key is live":     func(w *watched) { w.isLive = func(uint64) bool { return false } },
+		"no key is live":     func(w *watched) { w.node.IsLive = func(uint64) bool { return false } },
 		"late inclusion":     func(w *watched) { w.delay = watchedSlots - 1 },
 		"empty slots":        func(w *watched) { w.noBlock = map[uint64]bool{45: true, 49: true, 50: true, 51: true} },
-		"no blinded blocks":  func(w *watched) { w.fault = refuse("/blinded_blocks/", http.StatusNotFound) },
-		"no head committees": func(w *watched) { w.fault = refuse("/head/committees", http.StatusBadRequest) },
+		"no blinded blocks":  func(w *watched) { w.node.Intercept = beacontest.Refuse("/blinded_blocks/", http.StatusNotFound) },
+		"no head committees": func(w *watched) { w.node.Intercept = beacontest.Refuse("/head/committees", http.StatusBadRequest) },
 		"inactivity leak": func(w *watched) { // Of 22 validators, 14 or 15 vote.
 			others := w.attests
 			w.attests = func(epoch, i uint64) bool { return others(epoch, i) && (i < 3 || i > 8) }
@@ -51,7 +50,7 @@ func TestAnySignOfActivityKeepsAKeyInQuarantine(t *testing.T) {
 	t.Parallel()
 	for name, activity := range map[string]func(*watched){
 		"a block":                 func(w *watched) { w.proposers = map[uint64]uint64{50: 0} },
-		"a vote on another chain": func(w *watched) { w.isLive = func(uint64) bool { return true } },
+		"a vote on another chain": func(w *watched) { w.node.IsLive = func(uint64) bool { return true } },
 		"a dropped vote": func(w *watched) {
 			w.onChain = func(epoch, _ uint64) bool { return epoch == 12 }
 			w.until(12)
@@ -77,7 +76,7 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 	t.Parallel()
 	replace := func(part, old, replacement string) func(*watched) {
 		return func(w *watched) {
-			w.spoil = func(path, body string) string {
+			w.node.Spoil = func(path, body string) string {
 				if strings.Contains(path, part) {
 					return strings.ReplaceAll(body, old, replacement)
 				}
@@ -89,14 +88,16 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 		fault   func(*watched)
 		problem string
 	}{
-		"down":             {func(w *watched) { w.fault = down }, ""},
-		"behind":           {func(w *watched) { w.behind = watchedSlots + 1 }, "its head is slot 75"},
-		"syncing":          {replace("syncing", "false", "true"), ""},
+		"down":             {func(w *watched) { w.node.Intercept = down }, ""},
+		"behind":           {func(w *watched) { w.node.Lag = watchedSlots + 1 }, "its head is slot 75"},
+		"syncing":          {func(w *watched) { w.node.Syncing = true }, ""},
 		"optimistic head":  {replace("headers", `optimistic":false`, `optimistic":true`), "optimistic"},
 		"no attestations":  {replace("blocks", `"attestations"`, `"votes"`), "no list of attestations"},
 		"wrong committees": {replace("/committees", `"validators":[`, `"validators":[],"others":[`), "lists no committee"},
 		"longer bits":      {replace("blocks", `"aggregation_bits":"0x`, `"aggregation_bits":"0x00`), "do not fit the committees"},
-		"liveness fails":   {func(w *watched) { w.fault = refuse("/liveness/", http.StatusInternalServerError) }, "liveness"},
+		"liveness fails": {
+			func(w *watched) { w.node.Intercept = beacontest.Refuse("/liveness/", http.StatusInternalServerError) }, "liveness",
+		},
 		"minority chain": {
 			func(w *watched) { w.attests = func(_, i uint64) bool { return i >= 10 } }, "only 8 of 18 validators",
 		},
@@ -113,9 +114,7 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 			require.Contains(t, w.watcher.Summary().Problem, tc.problem)
 			require.Equal(t, tc.problem == "", w.watcher.Summary().Problem == "")
 
-			w.fault = nil
-			w.spoil = nil
-			w.behind = 0
+			w.node.Faults = beacontest.Faults{}
 			w.attests = healthy
 			w.until(24)
 			require.Len(t, w.free(), 1)
@@ -131,11 +130,11 @@ func TestGapInTheBlocksIsNoEvidence(t *testing.T) {
 	w.confirm(true)
 	w.onChain = func(epoch, _ uint64) bool { return epoch == 12 }
 	w.until(12)
-	w.fault = down
+	w.node.Intercept = down
 	w.until(13)
 	w.nextSlot()
-	w.fault = nil
-	w.firstSlot = w.slot // The beacon node has started from a checkpoint after the vote.
+	w.node.Intercept = nil
+	w.node.FirstSlot = w.slot // The beacon node has started from a checkpoint after the vote.
 	w.until(16)
 	require.Empty(t, w.free())
 	w.until(17)
@@ -145,8 +144,7 @@ func TestGapInTheBlocksIsNoEvidence(t *testing.T) {
 func TestUnreadStatusDoesNotCountAsInactive(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 0)
-	w.validatorList = fmt.Sprintf(`{"index":"1","status":"active_ongoing","validator":{"pubkey":"0x%x","effective_balance":"1",`+
-		`"slashed":false,"exit_epoch":"%[2]d","withdrawable_epoch":"%[2]d"}}`, keyAt(1), beaconapi.FarFuture)
+	w.node.Stake(keyAt(1), "active_ongoing").Index = 1
 	keys := []*fsmpb.Key{{Pubkey: keyAt(1)}, {Pubkey: keyAt(2)}}
 	indexes, err := indexesOf(t.Context(), w.watcher.nodes.Current(), keys)
 	require.NoError(t, err)
@@ -160,7 +158,7 @@ func TestKeyIsPausedOnlyForWhatTheChainHas(t *testing.T) {
 	w.allocate("remote", 3) // Key 0 signs here, 1 elsewhere, and 2 nowhere.
 	w.allocate("files", 1)  // This is key 3. Keys 4 and 5 are free.
 	w.signs = func(i uint64) bool { return i == 0 }
-	w.isLive = func(uint64) bool { return true }
+	w.node.IsLive = func(uint64) bool { return true }
 	w.onChain = func(epoch, i uint64) bool { return epoch <= 10 || i == 0 || i == 3 || (i == 1 && epoch >= 14) }
 	w.proposers = map[uint64]uint64{15 * watchedSlots: 4}
 	w.until(15)

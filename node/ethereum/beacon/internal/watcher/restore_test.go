@@ -54,7 +54,7 @@ func TestRestoreIsCheckedTwoSlotsAfterAWholeEpoch(t *testing.T) {
 	w.nextSlot()
 	require.NoError(t, w.checkRestored())
 
-	w.fault = down
+	w.node.Intercept = down
 	w.until(14)
 	require.ErrorContains(t, w.checkRestored(), "has not read the last epoch", "old evidence does not count")
 }
@@ -85,7 +85,7 @@ func TestActivityOrDoubtDelaysARestore(t *testing.T) {
 	}{
 		"vote":           {func(w *watched) { w.onChain = always }, "0000 signed in epoch 11"},
 		"block":          {func(w *watched) { w.proposers = map[uint64]uint64{46: 0} }, "0000 signed in epoch 11"},
-		"live":           {func(w *watched) { w.isLive = func(uint64) bool { return true } }, "0000 signed in epoch 11"},
+		"live":           {func(w *watched) { w.node.IsLive = func(uint64) bool { return true } }, "0000 signed in epoch 11"},
 		"minority chain": {func(w *watched) { w.attests = func(_, i uint64) bool { return i >= 10 } }, "--without-chain-check"},
 	} {
 		t.Run(name, func(t *testing.T) {

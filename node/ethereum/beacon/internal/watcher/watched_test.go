@@ -3,8 +3,6 @@ package watcher
 import (
 	"encoding/binary"
 	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 )
 
 const watchedSlots = 4
@@ -37,26 +36,17 @@ func keyAt(i uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 
 func never(_, _ uint64) bool  { return false }
 func always(_, _ uint64) bool { return true }
 
-// refuse returns a fault for the requests that contain a text.
-func refuse(text string, status int) func(string) int {
-	return func(path string) int {
-		if strings.Contains(path, text) {
-			return status
-		}
-		return 0
-	}
-}
-
-var down = refuse("/", http.StatusServiceUnavailable)
+var down = beacontest.Refuse("/", http.StatusServiceUnavailable)
 
 // newWatched imports keys in epoch 10.
 func newWatched(t testing.TB, keys uint64) *watched {
 	t.Helper()
-	return watchedOn(t, keys, &simChain{validators: 2*keys + 16, perEpoch: watchedSlots, perSlot: 2})
+	return watchedOn(t, keys, beacontest.New(t, simNetwork), &simChain{validators: 2*keys + 16, perEpoch: watchedSlots, perSlot: 2})
 }
 
-func watchedOn(t testing.TB, keys uint64, chain *simChain) *watched {
+func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain) *watched {
 	t.Helper()
+	chain.serveOn(node)
 	w := &watched{State: fsmtest.New("c"), simChain: chain, t: t, onChain: never}
 	w.attests = func(epoch, i uint64) bool { return i >= keys || w.onChain(epoch, i) }
 	w.produce()
@@ -77,10 +67,12 @@ func watchedOn(t testing.TB, keys uint64, chain *simChain) *watched {
 		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: imports}})
 		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: active}})
 	}
-	server := httptest.NewServer(chain)
-	t.Cleanup(server.Close)
+	cfg := beaconapi.Config{URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: node}}
+	if node.Server != nil {
+		cfg = beaconapi.Config{URL: node.URL, Network: simNetwork}
+	}
 	var err error
-	w.watcher, err = New(beaconapi.Config{URL: server.URL, Network: simNetwork}, time.Unix(0, 0), time.Second, w.perEpoch)
+	w.watcher, err = New(cfg, time.Unix(0, 0), time.Second, w.perEpoch)
 	require.NoError(t, err)
 	t.Cleanup(w.watcher.end)
 	w.watcher.begin(&Summary{Epoch: 9}, Span{}, w.now())

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 )
 
 // newWorking has a pod whose four keys do all their duties through the remote signer, and has judged epoch 13.
@@ -115,14 +117,14 @@ func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
 func TestEpochsOfAnOutageAreReadLater(t *testing.T) {
 	t.Parallel()
 	w := newWorking(t)
-	w.fault = down
+	w.node.Intercept = down
 	w.until(25)
 	w.work(false)
 	w.until(26)
 	w.work(true)
 	w.until(40)
 	require.EqualValues(t, 13, w.watcher.Summary().Epoch)
-	w.fault = nil
+	w.node.Intercept = nil
 	w.nextSlot()
 	total, epochs := w.total()
 	require.Equal(t, []int64{29, 4 * 28, 4}, []int64{int64(epochs), total.Attested, total.MissedAttestations})
@@ -132,19 +134,22 @@ func TestEpochsOfAnOutageAreReadLater(t *testing.T) {
 func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
 	t.Parallel()
 	for name, lack := range map[string]func(*watched){
-		"blocks": func(w *watched) { w.firstSlot = 30 * watchedSlots },
+		"blocks": func(w *watched) { w.node.FirstSlot = 30 * watchedSlots },
 		"states": func(w *watched) {
-			w.fault = func(path string) int {
-				return refuse("/committees?epoch=1", http.StatusNotFound)(path) + refuse("/committees?epoch=2", http.StatusNotFound)(path)
+			w.node.Intercept = func(q beacontest.Request) beacontest.Answer {
+				if strings.Contains(q.URI, "/committees?epoch=1") || strings.Contains(q.URI, "/committees?epoch=2") {
+					return beacontest.Refusal(http.StatusNotFound)
+				}
+				return beacontest.Answer{}
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorking(t)
-			w.fault = down
+			w.node.Intercept = down
 			w.until(40)
-			w.fault = nil
+			w.node.Intercept = nil
 			lack(w)
 			w.until(41)
 			total, epochs := w.total()
@@ -235,9 +240,9 @@ func TestPoolThatNeverAttestsStopsAfterFourEpochs(t *testing.T) {
 
 func TestSlashingPausesThePoolWithinASlot(t *testing.T) {
 	t.Parallel()
-	for name, slashing := range map[string]string{
-		"proposer": `"proposer_slashings":[{"signed_header_1":{"message":{"proposer_index":"1"}}}],`,
-		"attester": `"attester_slashings":[{"attestation_1":{"attesting_indices":["0","1"]},"attestation_2":{"attesting_indices":["1","9"]}}],`,
+	for name, slashing := range map[string]beacontest.Slashings{
+		"proposer": {Proposers: []uint64{1}},
+		"attester": {Attesters: [][2][]uint64{{{0, 1}, {1, 9}}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -246,8 +251,7 @@ func TestSlashingPausesThePoolWithinASlot(t *testing.T) {
 			w.confirm(false)
 			w.until(12)
 			w.slashings = slashing
-			w.validatorList = fmt.Sprintf(`{"index":"1","status":"active_slashed","validator":{"pubkey":"0x%x","effective_balance":"1",`+
-				`"slashed":true,"exit_epoch":"20","withdrawable_epoch":"30"}}`, keyAt(1))
+			w.node.Stake(keyAt(1), "active_slashed").Index = 1
 			w.nextSlot()
 			require.Equal(t, fsmpb.Pause_CAUSE_SLASHING, w.View().Pause(fsm.PoolTarget("small")).GetCause())
 			require.Equal(t, "active_ongoing", w.View().Key(keyAt(0)).GetValidatorStatus())
@@ -315,15 +319,15 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 
 func TestAnEpochTakesAtMost80Requests(t *testing.T) {
 	t.Parallel()
-	w := watchedOn(t, 1200, &simChain{validators: 3000, perEpoch: 32, perSlot: 2})
-	w.fault = refuse("/eth/v2/validator/", http.StatusNotFound)
-	w.isLive = func(uint64) bool { return false }
+	w := watchedOn(t, 1200, beacontest.New(t, simNetwork), &simChain{validators: 3000, perEpoch: 32, perSlot: 2})
+	w.node.Intercept = beacontest.Refuse("/eth/v2/validator/", http.StatusNotFound)
+	w.node.IsLive = func(uint64) bool { return false }
 	w.confirm(true)
 	w.until(11)
 	for epoch := range uint64(syncEpochs) {
-		w.requests = 0
+		w.node.Take("")
 		w.until(12 + epoch)
-		require.LessOrEqual(t, w.requests, 80)
+		require.LessOrEqual(t, len(w.node.Take("")), 80)
 	}
 }
 
@@ -338,27 +342,27 @@ func TestRunEndsWithItsContext(t *testing.T) {
 }
 
 // BenchmarkWatchEpoch has 100,000 keys among a million validators. It includes the sending of the simulated beacon node's answers,
-// but not their creation.
+// but not the creation of its committees.
 func BenchmarkWatchEpoch(b *testing.B) {
 	const (
 		keys   = 100_000
 		perPod = 100
 	)
-	w := watchedOn(b, keys, &simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
+	w := watchedOn(b, keys, beacontest.Start(b, simNetwork), &simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
 	w.confirm(false)
 	for i := range keys / perPod {
 		w.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: watchedPod(fmt.Sprint("pod-", i)), Keys: perPod}}})
 	}
 	w.onChain = always
 	w.until(13)
-	w.requests = 0
+	w.node.Take("")
 	for b.Loop() {
 		for range w.perEpoch {
 			b.StopTimer()
 			w.slot++
 			w.produce()
 			if epoch := w.slot / w.perEpoch; w.slot%w.perEpoch == 0 {
-				w.encoded = map[uint64]string{epoch: w.committees(epoch)}
+				w.node.Prepare(fmt.Sprint("/eth/v1/beacon/states/head/committees?epoch=", epoch))
 				b.StartTimer()
 				w.watcher.unsigned.note(w.View(), epoch-1)
 			}
@@ -367,7 +371,7 @@ func BenchmarkWatchEpoch(b *testing.B) {
 		}
 	}
 	require.EqualValues(b, keys, w.watcher.Summary().Pools[0].Attested)
-	b.ReportMetric(float64(w.requests)/float64(b.N), "requests/epoch")
+	b.ReportMetric(float64(len(w.node.Take("")))/float64(b.N), "requests/epoch")
 	summary, err := json.Marshal(w.watcher.Summary())
 	require.NoError(b, err)
 	b.ReportMetric(float64(len(summary)), "summary-bytes")

@@ -1,0 +1,205 @@
+package beacontest
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+type route func(*Node, Request) Answer
+
+// routes is keyed by the operations of beacon-api.yaml, so a node cannot serve a route that is not specified.
+var routes = map[string]route{
+	"getSyncingStatus":                  (*Node).syncStatus,
+	"getDepositContract":                (*Node).depositContract,
+	"getGenesis":                        (*Node).genesis,
+	"getSpec":                           (*Node).configuration,
+	"getStateFinalityCheckpoints":       (*Node).checkpoints,
+	"postStateValidators":               (*Node).validators,
+	"getPendingDeposits":                (*Node).deposits,
+	"getPendingPartialWithdrawals":      (*Node).emptyQueue,
+	"getPendingConsolidations":          (*Node).emptyQueue,
+	"getEpochCommittees":                (*Node).committees,
+	"getEpochSyncCommittees":            (*Node).syncCommittee,
+	"getProposerDuties":                 (*Node).proposers,
+	"getProposerDutiesV2":               (*Node).proposers,
+	"produceAttestationData":            (*Node).vote,
+	"getLiveness":                       (*Node).liveness,
+	"getBlockHeader":                    withBlock((*Node).header),
+	"getBlockV2":                        withBlock((*Node).block),
+	"getBlindedBlock":                   withBlock((*Node).blindedBlock),
+	"getSignedExecutionPayloadEnvelope": withBlock((*Node).envelope),
+	"submitPoolVoluntaryExit":           func(*Node, Request) Answer { return answerf("") },
+}
+
+var notFound = Refusal(http.StatusNotFound)
+
+func (n *Node) head() uint64 { return n.HeadSlot - min(n.Lag, n.HeadSlot) }
+
+func (n *Node) syncStatus(Request) Answer {
+	return answerf(`{"data":{"head_slot":"%d","sync_distance":"0","is_syncing":%t,"is_optimistic":%t,"el_offline":%t}}`,
+		n.head(), n.Syncing, n.Optimistic, n.ExecutionOffline)
+}
+
+func (n *Node) depositContract(Request) Answer {
+	return answerf(`{"data":{"chain_id":"%d","address":%q}}`, n.Network.ChainID, validator.FormatAddress(n.Network.DepositContract))
+}
+
+func (n *Node) genesis(Request) Answer {
+	return answerf(`{"data":{"genesis_time":"%d","genesis_validators_root":"%#x","genesis_fork_version":"%#x"}}`,
+		n.GenesisTime, n.Network.GenesisValidatorsRoot, n.Network.ForkVersion)
+}
+
+func (n *Node) configuration(Request) Answer {
+	constants := map[string]any{"SLOTS_PER_EPOCH": strconv.FormatUint(n.SlotsPerEpoch, 10)}
+	maps.Copy(constants, n.Spec)
+	data, err := json.Marshal(constants)
+	assert.NoError(n.tb, err)
+	return answerf(`{"data":%s}`, data)
+}
+
+func (n *Node) checkpoints(q Request) Answer {
+	finalized := checkpoint(n.FinalizedEpoch, Root{1})
+	justified := checkpoint(n.FinalizedEpoch+1, Root{2})
+	return n.fromChain(q, "", fmt.Sprintf(`{"previous_justified":%s,"current_justified":%s,"finalized":%s}`, finalized, justified, finalized))
+}
+
+func (n *Node) validators(q Request) Answer {
+	var found []string
+	for _, key := range slices.Backward(q.Keys) { // The specification promises no order.
+		v := n.Validators[key]
+		if v == nil {
+			continue
+		}
+		status := v.Status
+		if q.isForFinalized() {
+			status = v.FinalStatus
+		}
+		if status != "" {
+			found = append(found, v.encode(key, status))
+		}
+	}
+	return n.fromChain(q, "", list(found))
+}
+
+func (n *Node) deposits(q Request) Answer {
+	return n.fromChain(q, n.Fork, listOf(n.Deposits, func(d validator.DepositData) string {
+		return fmt.Sprintf(`{"pubkey":"%s","withdrawal_credentials":"%s","amount":"%d","signature":"%s","slot":"1"}`,
+			d.PublicKey, d.Credentials, d.AmountGwei, d.Signature)
+	}))
+}
+
+func (n *Node) emptyQueue(q Request) Answer { return n.fromChain(q, n.Fork, "[]") }
+
+func (n *Node) committees(q Request) Answer {
+	if n.Committees == nil {
+		return notFound
+	}
+	var all []string
+	for _, slot := range n.slotsOf(q.number("epoch")) {
+		for index, members := range n.Committees(slot) {
+			all = append(all, fmt.Sprintf(`{"index":"%d","slot":"%d","validators":%s}`, index, slot, numbers(members)))
+		}
+	}
+	return n.fromChain(q, "", list(all))
+}
+
+func (n *Node) syncCommittee(q Request) Answer {
+	if n.SyncCommittee == nil {
+		return notFound
+	}
+	seats := n.SyncCommittee(q.number("epoch"))
+	if seats == nil {
+		return Refusal(http.StatusInternalServerError)
+	}
+	return n.fromChain(q, "", fmt.Sprintf(`{"validators":%s,"validator_aggregates":[%[1]s]}`, numbers(seats)))
+}
+
+func (n *Node) proposers(q Request) Answer {
+	if n.Proposer == nil {
+		return notFound
+	}
+	duties := listOf(n.slotsOf(q.number("epoch")), func(slot uint64) string {
+		return fmt.Sprintf(`{"pubkey":"0x%096x","validator_index":"%[1]d","slot":"%d"}`, n.Proposer(slot), slot)
+	})
+	return answerf(`{"dependent_root":"%#x","execution_optimistic":%t,"data":%s}`, Root{}, n.OptimisticAnswers, duties)
+}
+
+func (n *Node) vote(q Request) Answer {
+	if n.Vote == nil {
+		return notFound
+	}
+	slot := q.number("slot")
+	epoch := slot / n.SlotsPerEpoch
+	source, target := n.Vote(slot)
+	return answerf(`{"data":{"slot":"%d","index":"0","beacon_block_root":"%#x","source":%s,"target":%s}}`,
+		slot, Root{}, checkpoint(max(epoch, 1)-1, source), checkpoint(epoch, target))
+}
+
+func (n *Node) liveness(q Request) Answer {
+	if n.IsLive == nil {
+		return notFound
+	}
+	var indexes []string
+	assert.NoError(n.tb, json.Unmarshal([]byte(q.Body), &indexes))
+	return answerf(`{"data":%s}`, listOf(indexes, func(index string) string {
+		return fmt.Sprintf(`{"index":%q,"is_live":%t}`, index, n.IsLive(parseNumber(index)))
+	}))
+}
+
+func (n *Node) slotsOf(epoch uint64) (slots []uint64) {
+	for i := range n.SlotsPerEpoch {
+		slots = append(slots, epoch*n.SlotsPerEpoch+i)
+	}
+	return slots
+}
+
+// fromChain returns data of a state or a block. The fork is "" for a route without a version.
+func (n *Node) fromChain(q Request, fork, data string) Answer {
+	version := ""
+	if fork != "" {
+		version = `"version":"` + fork + `",`
+	}
+	finalized := q.isForFinalized() && !n.NeverFinal
+	return answerf(`{%s"execution_optimistic":%t,"finalized":%t,"data":%s}`, version, n.OptimisticAnswers, finalized, data)
+}
+
+func (q Request) isForFinalized() bool { return strings.Contains(q.Path, "/finalized") }
+
+func (q Request) number(name string) uint64 { return parseNumber(q.parameters[name]) }
+
+// parseNumber reads a number of a request that has passed its check.
+func parseNumber(text string) uint64 {
+	number, _ := strconv.ParseUint(text, 10, 64)
+	return number
+}
+
+func answerf(format string, values ...any) Answer {
+	return Answer{Status: http.StatusOK, Body: fmt.Sprintf(format, values...)}
+}
+
+func checkpoint(epoch uint64, root Root) string {
+	return fmt.Sprintf(`{"epoch":"%d","root":"%#x"}`, epoch, root)
+}
+
+func numbers(values []uint64) string {
+	return listOf(values, func(value uint64) string { return `"` + strconv.FormatUint(value, 10) + `"` })
+}
+
+func listOf[T any](values []T, encode func(T) string) string {
+	encoded := make([]string, len(values))
+	for i, value := range values {
+		encoded[i] = encode(value)
+	}
+	return list(encoded)
+}
+
+func list(encoded []string) string { return "[" + strings.Join(encoded, ",") + "]" }

@@ -1,0 +1,114 @@
+package beacontest
+
+import (
+	"cmp"
+	_ "embed" // for the specification
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/getkin/kin-openapi/openapi3filter"
+	"github.com/getkin/kin-openapi/routers"
+	"github.com/getkin/kin-openapi/routers/legacy"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	mediaType = "application/json"
+	// maxChecked exempts lists of mainnet's size from the check, which would take longer than their tests. It is in bytes.
+	maxChecked = 1 << 20
+)
+
+//go:embed beacon-api.yaml
+var specification []byte
+
+var loadRouter = sync.OnceValues(func() (routers.Router, error) {
+	doc, err := openapi3.NewLoader().LoadFromData(specification)
+	if err != nil {
+		return nil, err
+	}
+	return legacy.NewRouter(doc)
+})
+
+// operation is one route of the specification.
+type operation struct{ *openapi3.Operation }
+
+// parseRequest fails if the request violates the specification.
+func parseRequest(r *http.Request, body string) (op operation, q Request, err error) {
+	router, err := loadRouter()
+	if err != nil {
+		return op, q, fmt.Errorf("load beacon-api.yaml: %w", err)
+	}
+	found, parameters, err := router.FindRoute(r)
+	if err != nil {
+		return op, q, err
+	}
+	op = operation{found.Operation}
+	q = Request{At: time.Now(), Path: r.URL.Path, URI: r.URL.RequestURI(), Body: body, parameters: parameters}
+	err = checkOnce(r.Method+q.URI+r.Header.Get("Content-Type"), body, func() error {
+		input := &openapi3filter.RequestValidationInput{Request: r.Clone(r.Context()), PathParams: parameters, Route: found}
+		input.Request.Body = io.NopCloser(strings.NewReader(body))
+		return openapi3filter.ValidateRequest(r.Context(), input)
+	})
+	for name, values := range r.URL.Query() {
+		if op.Parameters.GetByInAndName(openapi3.ParameterInQuery, name) == nil {
+			return op, q, fmt.Errorf("unknown parameter %q", name)
+		}
+		q.parameters[name] = values[0]
+	}
+	if err == nil && op.OperationID == "postStateValidators" {
+		q.Keys, err = parseKeys(body)
+	}
+	return op, q, err
+}
+
+func parseKeys(body string) ([]validator.PublicKey, error) {
+	var request struct{ IDs []validator.PublicKey }
+	if err := json.Unmarshal([]byte(body), &request); err != nil {
+		return nil, fmt.Errorf("this stand-in finds validators only by public key: %w", err)
+	}
+	if len(request.IDs) == 0 {
+		return nil, errors.New("it asks for all validators")
+	}
+	return request.IDs, nil
+}
+
+func (op operation) checkAnswer(a Answer) error {
+	content := cmp.Or(op.Responses.Status(a.Status), op.Responses.Default()).Value.Content.Get(mediaType)
+	if content == nil || len(a.Body) > maxChecked {
+		return nil
+	}
+	return checkOnce(content, a.Body, func() error {
+		var value any
+		if err := json.Unmarshal([]byte(a.Body), &value); err != nil {
+			return err
+		}
+		return content.Schema.Value.VisitJSON(value)
+	})
+}
+
+var (
+	passed sync.Map
+	seed   = maphash.MakeSeed()
+)
+
+// checkOnce skips the check if the same body has passed it for the same subject. The tests of a package repeat most messages.
+func checkOnce(subject any, body string, check func() error) error {
+	key := [2]any{subject, maphash.String(seed, body)}
+	if _, known := passed.Load(key); known {
+		return nil
+	}
+	err := check()
+	if err == nil {
+		passed.Store(key, nil)
+	}
+	return err
+}
