@@ -66,19 +66,25 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 		d, _ := w.watcher.Key(uint64(index))
 		require.Equal(t, why, d.Why, "key %d", index)
 	}
-	require.Equal(t, []uint64{13, 53, 65}, []uint64{s.Epoch, s.Missed[0].Slot, s.Upcoming[0].Slot})
+	require.EqualValues(t, 13, s.Epoch)
+	require.EqualValues(t, 53, s.Missed[0].Slot)
+	require.EqualValues(t, 65, s.Upcoming[0].Slot)
 	require.InDelta(t, 4, testutil.ToFloat64(w.watcher.metrics.duties.WithLabelValues("default", "ns", "files", "attestation", "missed")), 0)
 	day, epochs := w.total()
 	require.Equal(t, 4, epochs)
-	require.Equal(t, []int64{5*3 + 1, 4*3 + 8, 1, 1}, []int64{day.Attested, day.MissedAttestations, day.Proposed, day.MissedProposals})
+	require.EqualValues(t, 5*3+1, day.Attested)
+	require.EqualValues(t, 4*3+8, day.MissedAttestations)
+	require.EqualValues(t, 1, day.Proposed)
+	require.EqualValues(t, 1, day.MissedProposals)
 
 	w.changeLeader(s, Span{})
 	w.until(16)
 	next, _ := w.total()
 	require.Equal(t, day.Plus(Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
 		"a new leader counts no epoch twice")
-	require.Equal(t, []int64{2, 1}, []int64{w.watcher.Summary().Pods[1].Failing, w.watcher.Summary().Pods[1].FailingSync},
-		"the paused key does not fail")
+	remote := w.watcher.Summary().Pods[1]
+	require.EqualValues(t, 2, remote.Failing, "the paused key does not fail")
+	require.EqualValues(t, 1, remote.FailingSync, "the paused key does not fail")
 }
 
 func TestSyncDutyOfAnExitedValidatorWithoutAPodFails(t *testing.T) {
@@ -90,7 +96,8 @@ func TestSyncDutyOfAnExitedValidatorWithoutAPodFails(t *testing.T) {
 	w.syncs = func(i uint64) bool { return i > 1 }
 	w.until(16)
 	pool := w.watcher.Summary().Pools[0]
-	require.Equal(t, []int64{8, 1}, []int64{pool.MissedSyncMessages, pool.FailingSync})
+	require.EqualValues(t, 8, pool.MissedSyncMessages)
+	require.EqualValues(t, 1, pool.FailingSync)
 	require.Equal(t, fmt.Sprintf("%#x", keyAt(0)), w.watcher.Summary().Pods[0].FailingSyncKey)
 }
 
@@ -127,7 +134,9 @@ func TestEpochsOfAnOutageAreReadLater(t *testing.T) {
 	w.node.Intercept = nil
 	w.nextSlot()
 	total, epochs := w.total()
-	require.Equal(t, []int64{29, 4 * 28, 4}, []int64{int64(epochs), total.Attested, total.MissedAttestations})
+	require.Equal(t, 29, epochs)
+	require.EqualValues(t, 4*28, total.Attested)
+	require.EqualValues(t, 4, total.MissedAttestations)
 	require.Less(t, len(w.watcher.chain.blocks), 4*watchedSlots)
 }
 
@@ -194,7 +203,9 @@ func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
 			w.work(true)
 			w.until(18)
 			s := w.watcher.Summary()
-			require.Equal(t, []any{uint64(16), int64(4), why}, []any{s.Epoch, s.Pods[0].MissedAttestations, s.Pods[0].Why})
+			require.EqualValues(t, 16, s.Epoch)
+			require.EqualValues(t, 4, s.Pods[0].MissedAttestations)
+			require.Equal(t, why, s.Pods[0].Why)
 			require.Equal(t, why == WhyNotSigned, s.Pods[0].Failing > 0)
 			require.Equal(t, why == WhyNotSigned, s.Pools[0].Stopped)
 			total, _ := w.total()
@@ -278,21 +289,27 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 		paidTo, paidBy string
 		unknown        int64
 	}{
-		"the pool":                        {recipient: pool},
-		"a builder pays the pool":         {other, with(tx{From: other, To: pool, ToContract: true}), "", "", 0},
-		"a builder pays second to last":   {other, with(tx{From: other, To: pool}, tx{From: other, To: stranger}), "", "", 0},
-		"a builder pays first":            {other, with(tx{From: other, To: pool}, call, call, call), "", "", 0},
-		"a relay pays the pool":           {other, with(tx{From: stranger, To: pool}), "", "", 0},
-		"a builder pays another":          {other, with(call, tx{From: other, To: stranger}), stranger.String(), other.String(), 0},
-		"no transaction":                  {other, with(), other.String(), "", 0},
-		"only unrelated transactions":     {other, with(call, call, call), other.String(), "", 0},
-		"a builder pays nothing":          {other, with(tx{From: other, To: pool, Empty: true}), "", "", 1},
-		"a builder's contract":            {other, with(tx{From: other, To: contract, ToContract: true, Empty: true}, call, call), "", "", 1},
-		"a relay's contract":              {other, with(tx{From: stranger, To: contract, ToContract: true}), "", "", 1},
-		"a call names the pool":           {other, with(tx{To: contract, ToContract: true, Input: string(pool[:])}, call, call), "", "", 1},
-		"an early transfer of a stranger": {other, with(tx{From: stranger, To: pool}, call, call), "", "", 1},
-		"no execution client":             {other, nil, "", "", 1},
-		"execution client fails":          {other, failing, "", "", 1},
+		"the pool":                      {recipient: pool},
+		"a builder pays the pool":       {recipient: other, lookUp: with(tx{From: other, To: pool, ToContract: true})},
+		"a builder pays second to last": {recipient: other, lookUp: with(tx{From: other, To: pool}, tx{From: other, To: stranger})},
+		"a builder pays first":          {recipient: other, lookUp: with(tx{From: other, To: pool}, call, call, call)},
+		"a relay pays the pool":         {recipient: other, lookUp: with(tx{From: stranger, To: pool})},
+		"a builder pays another": {
+			recipient: other, lookUp: with(call, tx{From: other, To: stranger}), paidTo: stranger.String(), paidBy: other.String(),
+		},
+		"no transaction":              {recipient: other, lookUp: with(), paidTo: other.String()},
+		"only unrelated transactions": {recipient: other, lookUp: with(call, call, call), paidTo: other.String()},
+		"a builder pays nothing":      {recipient: other, lookUp: with(tx{From: other, To: pool, Empty: true}), unknown: 1},
+		"a builder's contract": {
+			recipient: other, lookUp: with(tx{From: other, To: contract, ToContract: true, Empty: true}, call, call), unknown: 1,
+		},
+		"a relay's contract": {recipient: other, lookUp: with(tx{From: stranger, To: contract, ToContract: true}), unknown: 1},
+		"a call names the pool": {
+			recipient: other, lookUp: with(tx{To: contract, ToContract: true, Input: string(pool[:])}, call, call), unknown: 1,
+		},
+		"an early transfer of a stranger": {recipient: other, lookUp: with(tx{From: stranger, To: pool}, call, call), unknown: 1},
+		"no execution client":             {recipient: other, unknown: 1},
+		"execution client fails":          {recipient: other, lookUp: failing, unknown: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -308,11 +325,19 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 			w.until(14)
 			total, _ := w.total()
 			mispaid := w.watcher.Summary().Mispaid
-			require.Equal(t, []int64{1, int64(len(mispaid)), tc.unknown}, []int64{total.Proposed, total.PaidElsewhere, total.PaymentUnknown})
-			require.Equal(t, tc.paidTo != "", len(mispaid) == 1)
-			for _, b := range mispaid {
-				require.Equal(t, []any{uint64(50), tc.paidTo, tc.paidBy, pool.String()}, []any{b.Slot, b.PaidTo, b.PaidBy, b.OwedTo})
+			require.EqualValues(t, 1, total.Proposed)
+			require.Equal(t, tc.unknown, total.PaymentUnknown)
+			if tc.paidTo == "" {
+				require.Zero(t, total.PaidElsewhere)
+				require.Empty(t, mispaid)
+				return
 			}
+			require.EqualValues(t, 1, total.PaidElsewhere)
+			require.Len(t, mispaid, 1)
+			require.EqualValues(t, 50, mispaid[0].Slot)
+			require.Equal(t, tc.paidTo, mispaid[0].PaidTo)
+			require.Equal(t, tc.paidBy, mispaid[0].PaidBy)
+			require.Equal(t, pool.String(), mispaid[0].OwedTo)
 		})
 	}
 }
@@ -398,7 +423,8 @@ func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
 	w.restore() // The replaced state may have had another address.
 	w.until(14)
 	total, _ := w.total()
-	require.Equal(t, []int64{0, 1}, []int64{total.PaidElsewhere, total.PaymentUnknown})
+	require.Zero(t, total.PaidElsewhere)
+	require.EqualValues(t, 1, total.PaymentUnknown)
 }
 
 func TestIdleImportsNeitherStopTheirPoolNorBlameTheNext(t *testing.T) {
@@ -419,7 +445,8 @@ func TestIdleImportsNeitherStopTheirPoolNorBlameTheNext(t *testing.T) {
 	}
 	w.movePool(&fsmpb.PoolSettings{Copies: 1}, 0, 1, 2, 3)
 	w.until(18)
-	for _, pool := range w.watcher.Summary().Pools {
-		require.Zero(t, pool.Failing, pool.Pool)
-	}
+	pools := w.watcher.Summary().Pools
+	require.Len(t, pools, 1)
+	require.Equal(t, fsm.DefaultPool, pools[0].Pool, "the duties of epoch 16 were due before the move")
+	require.Zero(t, pools[0].Failing)
 }
