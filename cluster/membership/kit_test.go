@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -29,10 +29,6 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	require.Eventually(t, ok, patience, 5*time.Millisecond, what)
 }
-
-type openSealer struct{}
-
-func (openSealer) Usable(*fsm.View) (string, bool) { return "", true }
 
 // testNode is a name, address and folder with which nodes can be started and stopped.
 type testNode struct {
@@ -77,9 +73,6 @@ func testNodesAt(t *testing.T, hosts []string, names ...string) []*testNode {
 		peers = append(peers, name+"="+p.address)
 		list = append(list, p)
 		t.Cleanup(func() {
-			if p.node != nil {
-				_ = p.leave()
-			}
 			if t.Failed() {
 				t.Logf("%s:\n%s", p.name, p.journal)
 			}
@@ -103,12 +96,12 @@ func (p *testNode) open() {
 	p.t.Helper()
 	p.link = rafttest.Link(p.t, p.address, "", p.security)
 	log := slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	var err error
-	p.node, err = node.Open(node.Config{
-		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Sealer: openSealer{}, Logger: log,
-		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
-	}, p.link)
-	require.NoError(p.t, err)
+	p.node = nodetest.OpenOn(p.t, p.link, node.Config{Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log}).Node
+	p.t.Cleanup(func() {
+		if p.node != nil {
+			_ = p.leave()
+		}
+	})
 }
 
 func (p *testNode) config() Config {

@@ -17,8 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/link"
-	"github.com/keysteward/keysteward/node/test/rafttest"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -288,31 +287,19 @@ func TestKeyringOutlivesARestart(t *testing.T) {
 // lead starts a cluster of one on the folder and waits until it has a keyring.
 func lead(t *testing.T, folder string, v *Sealer, duties ...node.Controller) *node.Node {
 	t.Helper()
-	link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-	require.NoError(t, err)
-	n, err := node.Open(node.Config{
-		Name: "n1", DataDir: folder, APIAdvertise: "http://n1.test", Sealer: v,
-		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}, link)
-	require.NoError(t, err)
+	n := nodetest.Open(t, node.Config{DataDir: folder, Sealer: v, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(t.Context())
-	running.Go(func() { _ = v.Run(ctx, n.View) })
-	t.Cleanup(func() {
-		cancel()
-		running.Wait()
-		_ = n.Close()
-	})
+	running.Go(func() { _ = v.Run(t.Context(), n.View) })
+	t.Cleanup(running.Wait)
 	n.Start(duties...)
 	if !n.HasState() {
-		require.NoError(t, n.Bootstrap([]raft.Server{{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(link.Advertised())}}))
+		require.NoError(t, n.Bootstrap([]raft.Server{n.Server}))
 	}
 	require.Eventually(t, func() bool {
 		_, err := v.Keyring(n.View())
 		return n.Status().IsLeader && err == nil && n.Barrier(t.Context()) == nil
 	}, 20*time.Second, 5*time.Millisecond)
-	return n
+	return n.Node
 }
 
 func ptr[T any](v T) *T { return &v }

@@ -30,6 +30,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -149,18 +150,15 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 	m := &member{beacon: c.newBeaconNode(state), address: rafttest.Address()}
 	name := fmt.Sprint("n", len(c.members))
 	link := rafttest.Link(c, rafttest.Address(), "", nil)
-	var err error
-	m.node, err = node.Open(node.Config{
-		Name: name, DataDir: c.TempDir(), APIAdvertise: "http://" + name + ".test", Sealer: plainKeys{}, Logger: quiet, MinFreeDisk: -1,
-		HeartbeatTimeout: rafttest.HeartbeatTimeout,
-	}, link)
-	require.NoError(c, err)
-	m.raft = raft.Server{ID: raft.ServerID(m.node.ID()), Address: raft.ServerAddress(link.Advertised())}
+	opened := nodetest.OpenOn(c, link, node.Config{Name: name, MinFreeDisk: -1})
+	m.node = opened.Node
+	m.raft = opened.Server
 
 	genesis := c.chain.Start(0)
 	cfg := signer.Config{Node: m.node, Link: link, Keys: plainKeys{}}
 	cfg.Chain = signer.Chain{GenesisTime: genesis, SecondsPerSlot: c.chain.SecondsPerSlot, SlotsPerEpoch: slotsPerEpoch}
 	beaconAPI := beacon.Config{URL: "http://beacon.test", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: m.beacon}}
+	var err error
 	cfg.Confirmer, err = beacon.NewConfirmer(beaconAPI, beacon.Confirmation{Needed: 1, Mode: mode}, genesis, slotTime, slotsPerEpoch)
 	require.NoError(c, err)
 	cfg.ForkVersions, err = beacon.NewForkVersions(beaconAPI, genesis, slotTime, slotsPerEpoch)
@@ -178,10 +176,7 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 
 	var running sync.WaitGroup
 	running.Go(func() { _ = m.Run(c.Context()) })
-	c.Cleanup(func() {
-		running.Wait()
-		require.NoError(c, m.node.Close())
-	})
+	c.Cleanup(running.Wait)
 	peers := http.NewServeMux()
 	for path, handler := range m.Handlers() {
 		peers.Handle(path, handler)
@@ -246,8 +241,6 @@ func (c *cluster) createKeys() {
 
 // plainKeys is never sealed, and gives every key the same secret.
 type plainKeys struct{}
-
-func (plainKeys) Usable(*fsm.View) (string, bool) { return "", true }
 
 func (plainKeys) Sealed() (string, bool) { return "", false }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,9 +24,8 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/restore"
-	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/seal"
-	"github.com/keysteward/keysteward/node/test/rafttest"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -68,29 +66,19 @@ func bootstrap(t *testing.T, keks ...seal.KEK) *cluster {
 	var servers []raft.Server
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:usetesting // ends after the nodes
 	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	t.Cleanup(cancel)
 	for i := range 3 {
-		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-		require.NoError(t, err)
 		m := &member{sealer: seal.NewSealer(nil, keks...)}
 		dir := t.TempDir()
-		m.Node, err = node.Open(node.Config{
-			Name: fmt.Sprintf("n%d", i), DataDir: dir, APIAdvertise: "http://x", Sealer: m.sealer, Logger: slog.New(slog.DiscardHandler),
-			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
-		}, link)
-		require.NoError(t, err)
+		opened := nodetest.Open(t, node.Config{Name: fmt.Sprintf("n%d", i), DataDir: dir, Sealer: m.sealer})
+		m.Node = opened.Node
 		m.restorer = restore.New(dir, nil)
 		m.Start(m.sealer.Controller())
 		running.Go(func() { _ = m.sealer.Run(ctx, m.View) })
 		c.members = append(c.members, m)
-		servers = append(servers, raft.Server{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(link.Advertised())})
+		servers = append(servers, opened.Server)
 	}
-	t.Cleanup(func() {
-		for _, m := range c.members {
-			require.NoError(t, m.Close())
-		}
-		cancel()
-		running.Wait()
-	})
 	require.NoError(t, c.members[0].Bootstrap(servers))
 	eventually(t, "a keyring", func() bool {
 		_, err := c.members[0].sealer.Keyring(c.members[0].View())

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
 	"sync"
@@ -22,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/ratelimit"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -49,14 +48,8 @@ type cluster struct {
 
 func newCluster(t *testing.T, changes ...func(*Config)) cluster {
 	t.Helper()
-	l, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-	require.NoError(t, err)
-	n, err := node.Open(node.Config{
-		Name: "n1", DataDir: t.TempDir(), APIAdvertise: "http://n1.test", Sealer: unsealed{}, Logger: slog.New(slog.DiscardHandler),
-		TickInterval: time.Hour,
-	}, l)
-	require.NoError(t, err)
-	cfg := Config{Node: n, Link: l, Keys: sameSecret{}, Timeout: rafttest.Patience, Chain: Chain{
+	n := nodetest.Open(t, node.Config{HeartbeatTimeout: node.DefaultHeartbeatTimeout, TickInterval: time.Hour})
+	cfg := Config{Node: n.Node, Link: n.Link, Keys: sameSecret{}, Timeout: rafttest.Patience, Chain: Chain{
 		GenesisTime: time.Now().Add(-presentSlot * time.Hour), SecondsPerSlot: 3600, SlotsPerEpoch: 32,
 	}}
 	for _, change := range changes {
@@ -66,12 +59,9 @@ func newCluster(t *testing.T, changes ...func(*Config)) cluster {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.Run(t.Context()) })
-	t.Cleanup(func() {
-		running.Wait()
-		require.NoError(t, n.Close())
-	})
+	t.Cleanup(running.Wait)
 	n.Start(node.ControllerFunc("shares", func(ctx context.Context, session *node.Session) error { return s.TrackPods(ctx, session) }))
-	require.NoError(t, n.Bootstrap([]raft.Server{{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(l.Advertised())}}))
+	require.NoError(t, n.Bootstrap([]raft.Server{n.Server}))
 	require.Eventually(t, n.Leads, rafttest.Patience, time.Millisecond)
 	c := cluster{s, t}
 	c.must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})

@@ -20,13 +20,11 @@ import (
 	core "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
-	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/test/logtest"
-	"github.com/keysteward/keysteward/node/test/rafttest"
+	"github.com/keysteward/keysteward/node/test/nodetest"
 )
 
 const (
@@ -170,11 +168,6 @@ func TestErrorsAreLogged(t *testing.T) {
 	require.Eventually(t, func() bool { return s.journal.Has("Kubernetes API unreachable") }, patience, 10*time.Millisecond)
 }
 
-type openSealer struct{}
-
-// Usable implements [node.Sealer].
-func (openSealer) Usable(*fsm.View) (string, bool) { return "", true }
-
 // The label follows leadership transfers and crashes.
 func TestLabelFollowsTheLeader(t *testing.T) {
 	t.Parallel()
@@ -183,16 +176,9 @@ func TestLabelFollowsTheLeader(t *testing.T) {
 	servers := []raft.Server(nil)
 	for i := range 3 {
 		name := fmt.Sprintf("ks-%d", i)
-		link, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-		require.NoError(t, err)
-		n, err := node.Open(node.Config{
-			Name: name, DataDir: t.TempDir(), Sealer: openSealer{},
-			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
-		}, link)
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = n.Close() })
-		nodes[name] = n
-		servers = append(servers, raft.Server{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(link.Advertised())})
+		n := nodetest.Open(t, node.Config{Name: name})
+		nodes[name] = n.Node
+		servers = append(servers, n.Server)
 		n.Start(s.controller(name))
 	}
 	require.NoError(t, nodes["ks-0"].Bootstrap(servers))
