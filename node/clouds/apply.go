@@ -71,20 +71,21 @@ func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject,
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
 	// later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
+	left := t.newLeavers(ctx, c, accounts)
 	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first time, because it has none
 	// yet. A deleted cloud of the same name may have left objects behind, but the drift check finds those.
-	if len(cloud.GetActions()) <= 1 {
-		return t.grant(ctx, c, list, cloud)
+	if _, row, _, _ := t.current(); len(cloud.GetActions()) <= 1 && row.GetApplied() == 0 {
+		return t.grant(ctx, c, list, cloud, left)
 	}
-	missing, err := t.withdraw(ctx, c, list, cloud, accounts)
+	remaining, err := t.withdraw(ctx, c, list, cloud, left)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return joinErrors([]error{t.grant(ctx, c, missing, cloud), err, t.deleteObsoleteQuotas(ctx, c, list)})
+	return joinErrors([]error{t.grant(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list)})
 }
 
 // grant applies the namespace and the objects.
-func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) error {
+func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, left *leavers) error {
 	t.waitForCertificates(ctx)
 	release, err := acquire(ctx, t.worker.objects)
 	if err != nil {
@@ -99,7 +100,7 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 	// applied.
 	errs := []error{err}
 	for i := range list {
-		errs = append(errs, t.worker.applyObject(ctx, c, &list[i], cloud))
+		errs = append(errs, t.applyObject(ctx, c, &list[i], cloud, left))
 	}
 	return joinErrors(errs)
 }
@@ -123,12 +124,21 @@ func (t *task) waitForCertificates(ctx context.Context) {
 	}
 }
 
-// applyObject applies one object and explains common errors.
-func (w *worker) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud) error {
+// applyObject applies one object. A slow task reports a failure at once, because a webhook that hangs can make the attempt
+// last minutes.
+func (t *task) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud, left *leavers) error {
 	err := p.apply(ctx, c)
-	if err != nil && !isConnectionError(err) {
-		err = c.settleFailedApply(ctx, p, err)
+	if err != nil {
+		err = c.settleFailedApply(ctx, p, left, err)
 	}
+	err = explainApply(p, cloud, err)
+	if err != nil && ctx.Err() == nil && time.Since(t.began) > reportPause {
+		t.setFirstReason(explain(err))
+	}
+	return err
+}
+
+func explainApply(p *policyObject, cloud *fsmpb.LogicalCloud, err error) error {
 	switch {
 	case err == nil:
 		return nil

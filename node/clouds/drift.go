@@ -154,8 +154,8 @@ func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
 }
 
-// checkClouds schedules a cloud's plan to be applied again in two cases: its namespace's labels or annotations have drifted,
-// or the recorded notes for the operator (see worker.remarks) are out of date.
+// checkClouds schedules a cloud's plan to be applied again if its namespace's labels or annotations have drifted, its last repair
+// has failed, or the recorded notes for the operator (see worker.remarks) are out of date.
 func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
 	have := make(map[string]*core.Namespace)
 	for _, n := range found.namespaces {
@@ -174,7 +174,7 @@ func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 			merged, _ := s.worker.namespaceUse(view, cloud.GetNamespace())
 			labeled = merged.isSetOn(n)
 		}
-		if !labeled || !slices.Equal(s.worker.remarks(ctx, s.c, view, row, n), row.GetRemarks()) {
+		if !labeled || repairFails(row) || !slices.Equal(s.worker.remarks(ctx, s.c, view, row, n), row.GetRemarks()) {
 			s.worker.scheduleReapply(row)
 		}
 	}

@@ -37,9 +37,9 @@ var (
 	requestsResource    = certificates.SchemeGroupVersion.WithResource("certificatesigningrequests")
 	serviceAccounts     = core.SchemeGroupVersion.WithResource("serviceaccounts")
 
-	accessResources = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles, serviceAccounts}
-	limitResources  = []schema.GroupVersionResource{quotas, limitRanges}
-	resources       = slices.Concat(accessResources, limitResources)
+	rbacResources  = []schema.GroupVersionResource{clusterRoleBindings, roleBindings, clusterRoles, roles}
+	limitResources = []schema.GroupVersionResource{quotas, limitRanges}
+	resources      = slices.Concat(rbacResources, []schema.GroupVersionResource{serviceAccounts}, limitResources)
 )
 
 // objectID identifies an object in a cluster.
@@ -165,19 +165,31 @@ func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
 		len(have[0].NonResourceURLs) == 0
 }
 
-// covers reports whether a role or binding in the cluster is certain to allow nothing that p does not.
-func (p *policyObject) covers(found metav1.Object) bool {
+// coversRights reports whether a role or binding in the cluster is certain to allow nothing that p does not. It ignores subjects.
+func (p *policyObject) coversRights(found metav1.Object) bool {
 	switch o := found.(type) {
 	case *rbac.Role:
 		return p.coversRules(o.Rules)
 	case *rbac.ClusterRole:
 		return p.coversRules(o.Rules) && o.AggregationRule == nil
 	case *rbac.RoleBinding:
-		return containsAll(p.subjects, o.Subjects) && o.RoleRef == p.role
+		return o.RoleRef == p.role
 	case *rbac.ClusterRoleBinding:
-		return containsAll(p.subjects, o.Subjects) && o.RoleRef == p.role
+		return o.RoleRef == p.role
 	}
 	return false
+}
+
+// surplusSubjects returns the subjects that a binding in the cluster has, and p does not.
+func (p *policyObject) surplusSubjects(found metav1.Object) []rbac.Subject {
+	var have []rbac.Subject
+	switch o := found.(type) {
+	case *rbac.RoleBinding:
+		have = o.Subjects
+	case *rbac.ClusterRoleBinding:
+		have = o.Subjects
+	}
+	return slices.DeleteFunc(slices.Clone(have), func(s rbac.Subject) bool { return slices.Contains(p.subjects, s) })
 }
 
 func (p *policyObject) coversRules(have []rbac.PolicyRule) bool {

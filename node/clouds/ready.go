@@ -27,16 +27,20 @@ func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 	return true
 }
 
-// objectCodes are the reasons for which a cluster that answers does not get a cloud's objects.
-var objectCodes = []string{CodeApplyFailed, CodeForbidden, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating}
+// objectCodes are the reasons for which a cluster does not get a cloud's objects. They include every answer of an API server that
+// accepts Keysteward's credentials, and the lack of an answer.
+var objectCodes = []string{CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating}
 
 // HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no repair of drift is failing.
 func HasObjects(main *fsmpb.Certificate) bool {
+	return !main.GetRemoving() && main.GetApplied() >= main.GetWanted() && !repairFails(main)
+}
+
+func repairFails(main *fsmpb.Certificate) bool {
 	// While a certificate is requested, the row's code can be about its CSR.
 	awaitsNoCertificate := main.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED ||
 		main.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
-	repairFails := awaitsNoCertificate && slices.Contains(objectCodes, main.GetCode())
-	return !main.GetRemoving() && main.GetApplied() >= main.GetWanted() && !repairFails
+	return awaitsNoCertificate && slices.Contains(objectCodes, main.GetCode())
 }
 
 // AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only Keysteward's own access.

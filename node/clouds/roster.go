@@ -69,6 +69,18 @@ func (r *roster) accountsOf(user string) (planned, members []string, withTokens 
 	return planned, r.members[user], withTokens
 }
 
+// names returns the accounts of all users and members.
+func (r *roster) names() map[string]bool {
+	names := make(map[string]bool)
+	for user := range r.planned {
+		planned, members, _ := r.accountsOf(user)
+		for _, name := range slices.Concat(planned, members) {
+			names[name] = true
+		}
+	}
+	return names
+}
+
 // teamOf returns the user whose rights an account must have as a member, or "". The name must agree with the label, because a
 // name cannot be changed: a user who may label accounts cannot move her own into another team.
 func (r *roster) teamOf(account metav1.Object) string {
@@ -105,8 +117,12 @@ func (r *roster) addMembers(accounts []metav1.Object) map[string]bool {
 
 // listAccounts returns our service accounts that match the requirements for labels, each of which begins with a comma.
 func (c *connection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
+	return c.selectAccounts(ctx, c.selector+requirements)
+}
+
+func (c *connection) selectAccounts(ctx context.Context, selector string) ([]metav1.Object, error) {
 	var accounts []metav1.Object
-	err := listAll("service accounts", c.selector+requirements, func(o metav1.ListOptions) (string, error) {
+	err := listAll("service accounts", selector, func(o metav1.ListOptions) (string, error) {
 		list, err := c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).List(ctx, o)
 		if err != nil {
 			return "", err

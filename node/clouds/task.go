@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -141,6 +142,13 @@ func (t *task) setReason(r reason) {
 	if r.code != "" {
 		t.worker.waited[t.key.rowKey] = true
 	}
+}
+
+// setFirstReason sets why the task waits, unless it has a reason already.
+func (t *task) setFirstReason(r reason) {
+	t.worker.mu.Lock()
+	defer t.worker.mu.Unlock()
+	t.reason = cmp.Or(t.reason, r)
 }
 
 // recordResult writes the result of a task to the replicated state. Once the result is there, the worker sees that the task

@@ -132,6 +132,9 @@ func (w *worker) waitReasonLocked(
 	case !row.GetRemoving() && noKey.code != "":
 		why = noKey
 	}
+	if _, repairing := w.drifted[keyOf(row)]; repairing && why.code == "" && repairFails(row) {
+		return kind, why, false // Only its success ends a failure that a former leader has recorded.
+	}
 	clusterIsBack := w.link.ready && row.GetCode() == CodeOtherCluster
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || clusterIsBack
 }

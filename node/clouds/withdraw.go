@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
+	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -16,37 +18,56 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
+// parallelWithdrawals is how many requests one cloud sends at a time to withdraw access. Each can wait for a webhook that hangs.
+const parallelWithdrawals = 8
+
 // withdraw revokes the access that a logical cloud no longer grants. list has the objects that the Kubernetes cluster should
 // contain. Objects that grant access and are not in list are deleted. Those that are in list and already exist are updated,
 // because their old content may allow too much. withdraw returns the objects that remain to be applied.
 func (t *task) withdraw(
-	ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *roster,
+	ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, left *leavers,
 ) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawals)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+	// One change of a binding ends the access of a whole team at once, so accounts come last, unless that change hangs.
+	overdue := time.AfterFunc(unbindTimeout, func() { _ = left.deleteAccounts() })
+	defer overdue.Stop()
 	existing := make(map[objectID]bool)
-	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, accounts, existing)}
-	var missing []policyObject
-	// Go backward, to update bindings before roles. If one change removes a user and adds rights to a role, the other order
-	// would briefly give that user the new rights.
-	for _, p := range slices.Backward(list) {
-		if !existing[p.objectID] {
-			missing = append(missing, p)
-			continue
-		}
-		errs = append(errs, t.worker.applyObject(ctx, c, &p, cloud))
+	errs := []error{t.deleteObsolete(ctx, c, rbacResources, list, existing)}
+	// Bindings come before roles. If one change removes a user and adds rights to a role, the other order would briefly give that
+	// user the new rights.
+	for _, kind := range rbacResources {
+		ofKind := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool { return p.resource != kind || !existing[p.objectID] })
+		failures := inParallel(ofKind, func(p policyObject) error { return t.applyObject(ctx, c, &p, cloud, left) })
+		errs = append(errs, failures...)
 	}
-	slices.Reverse(missing)
-	return missing, joinErrors(errs)
+	errs = append(errs, left.deleteAccounts())
+	remaining := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool { return existing[p.objectID] })
+	return remaining, joinErrors(errs)
+}
+
+// inParallel returns the result of do for each element.
+func inParallel[T any](list []T, do func(T) error) []error {
+	errs := make([]error, len(list))
+	var group errgroup.Group
+	group.SetLimit(parallelWithdrawals)
+	for i, element := range list {
+		group.Go(func() error {
+			errs[i] = do(element)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	return errs
 }
 
 // settleFailedApply handles a role or binding that could not be applied, and returns the error that remains. An existing object
 // stays if it allows nothing more than p, because an admission policy that refuses its change may also refuse its creation. Any
 // other is deleted and created again, which is also the only way to change the role of a binding.
-func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, failure error) error {
+func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, left *leavers, failure error) error {
 	var found metav1.Object
 	var err error
 	switch p.resource {
@@ -62,17 +83,29 @@ func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, fai
 		return failure
 	}
 	switch {
+	case apierrors.IsNotFound(err):
+		return notAdmitted(p, failure)
 	case err != nil:
 		return failure
 	case p.matches(found):
 		return nil
-	case p.covers(found):
-		return failure
+	case p.coversRights(found) && !left.haveAccess(p.surplusSubjects(found)):
+		return notAdmitted(p, failure)
 	}
 	if err := c.deleteObject(ctx, p.objectID, found); err != nil {
 		return errors.Join(failure, err)
 	}
-	return p.apply(ctx, c)
+	return notAdmitted(p, p.apply(ctx, c))
+}
+
+// notAdmitted explains a failed write to an API server that answers reads. A webhook that is down or hangs would otherwise look
+// like an unreachable cluster.
+func notAdmitted(p *policyObject, err error) error {
+	why := explain(err)
+	if why.code != CodeUnreachable {
+		return err
+	}
+	return &reasonError{reason{CodeApplyFailed, "cannot write " + p.String() + ": " + why.detail + ": check the admission webhooks"}, err}
 }
 
 // deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called after the new ones were
@@ -83,22 +116,20 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 		return err
 	}
 	defer release()
-	return t.deleteObsolete(ctx, c, limitResources, list, nil, make(map[objectID]bool))
+	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
 }
 
-// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares the
-// accounts of members, and objects that belong to a newer generation of the cloud than this task does. Every object that stays is
-// added to the map kept.
+// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares objects
+// that belong to a newer generation of the cloud than this task does. Every object that stays is added to the map kept.
 func (t *task) deleteObsolete(
-	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, accounts *roster, kept map[objectID]bool,
+	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
 ) error {
 	wanted := make(map[objectID]bool)
 	for _, p := range plan {
 		wanted[p.objectID] = true
 	}
 	return t.eachObject(ctx, c, kinds, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
-		isMember := id.resource == serviceAccounts && accounts.teamOf(found) != ""
-		if wanted[id] || isMember || generation > t.key.generation {
+		if wanted[id] || generation > t.key.generation {
 			kept[id] = true
 			return nil
 		}
