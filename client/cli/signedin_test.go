@@ -155,6 +155,11 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	down := hers("web", "eu", "us")
 	down.Unavailable = down.References
 	p.has(inactive, down)
+	merged := p.run(t, "kubeconfig", "get", "--merge")
+	require.Zero(t, merged.code, merged.err)
+	require.Contains(t, merged.err, "shop/wiki is suspended")
+	down.Inactive = true
+	p.has(inactive, down)
 	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "shop/wiki is suspended")
 	p.own.Store(&wire.OwnClouds{Clouds: []wire.OwnCloud{hers("web", "eu")}, OmittedGroups: 2})
 	require.Regexp(t, "2 of your groups .* --prefer-cloud", p.run(t, "kubeconfig", "get", "--merge").err)

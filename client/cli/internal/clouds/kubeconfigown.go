@@ -35,7 +35,7 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 	if err != nil {
 		return err
 	}
-	wanted, err := f.ownRequests(own, args)
+	wanted, err := f.ownRequests(cmd, own, args)
 	failures := []error{err}
 	if len(args) == 0 {
 		sso.WarnOfOmittedGroups(cmd, own)
@@ -95,11 +95,18 @@ func (f *kubeconfigFlags) receiveOwn(
 	return got, err
 }
 
-// ownRequests returns the requests for the person's kubeconfigs that the arguments select, and why others are left out.
-func (f *kubeconfigFlags) ownRequests(own wire.OwnClouds, args []string) ([]ownRequest, error) {
+// ownRequests returns the requests for the person's kubeconfigs that the arguments select. An inactive cloud is an error only if
+// she has no other, because any project can name her.
+func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, args []string) ([]ownRequest, error) {
 	all, inactive := requestsFor(own)
+	if len(args) == 0 && len(all) == 0 {
+		return nil, cmp.Or(sso.RequireClouds(own), errors.Join(inactive...))
+	}
 	if len(args) == 0 {
-		return all, errors.Join(sso.RequireClouds(own), inactive)
+		for _, reason := range inactive {
+			kit.Warn(cmd, reason.Error())
+		}
+		return all, nil
 	}
 	wanted := slices.DeleteFunc(all, func(r ownRequest) bool {
 		named := slices.Equal(args, []string{r.Project, r.Cloud, r.Reference}[:len(args)])
@@ -115,9 +122,8 @@ func (f *kubeconfigFlags) ownRequests(own wire.OwnClouds, args []string) ([]ownR
 	return wanted, nil
 }
 
-// requestsFor returns a request for each context of a person. The error names the clouds that she cannot use.
-func requestsFor(own wire.OwnClouds) (all []ownRequest, _ error) {
-	var inactive []error
+// requestsFor returns a request for each context of a person, and a reason for each cloud that she cannot use.
+func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	for _, cloud := range own.Clouds {
 		if cloud.Inactive {
 			inactive = append(inactive, fmt.Errorf("your access to logical cloud %s/%s is suspended, or not applied yet: ask %s",
@@ -129,5 +135,5 @@ func requestsFor(own wire.OwnClouds) (all []ownRequest, _ error) {
 			all = append(all, ownRequest{KubeconfigOptions: o, unavailable: slices.Contains(cloud.Unavailable, reference)})
 		}
 	}
-	return all, errors.Join(inactive...)
+	return all, inactive
 }
