@@ -5898,6 +5898,10 @@ components:
         userName: {type: string}
         credential: {type: string, description: "`certificate` or `token`."}
         ready: {type: boolean, description: Whether the user can get a kubeconfig.}
+        members:
+          type: integer
+          x-go-type-skip-optional-pointer: false
+          description: For a team, how many members have a service account in the cluster. Only the leader's answer to `status` has it.
         step: {$ref: "#/components/schemas/CloudStep"}
         reason: {$ref: "#/components/schemas/WaitReason"}
         certificate: {$ref: "#/components/schemas/CertificateStatus"}

@@ -14,6 +14,11 @@ var (
 		alert: generalAlert, runbook: byAlert,
 		when: "a logical cloud has waited in a cluster for a minute",
 	})
+	CloudFull = declare(Kind{
+		code: "cloud-full", severity: warning, area: wire.AreaClouds,
+		alert: generalAlert, runbook: byAlert,
+		when: "the teams of a logical cloud have 2,000 members in a cluster, so new ones are refused",
+	})
 	IdentitiesSuspended = declare(Kind{
 		code: "identities-suspended", severity: warning, area: wire.AreaClouds,
 		alert: generalAlert, runbook: byAlert,

@@ -89,7 +89,7 @@ func (s *Service) Routes() []httpserver.Route {
 			op(post, cloudPath+"/terminate", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_TERMINATE), keepNamespaceParam),
 			op(get, cloudPath+"/termination", projectChangers.WithSessions(), onLeader, s.previewTermination, keepNamespaceParam),
 			op(post, cloudPath+"/rotate-key", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
-			op(get, cloudPath+"/status", projectReaders.WithSessions(), reads, getCloudStatus,
+			op(get, cloudPath+"/status", projectReaders.WithSessions(), reads, s.getCloudStatus,
 				"status", "output", "instance", "clusters", "resources").WithLists("cluster", "resource"),
 			op(get, cloudPath+"/kubeconfig", kubeconfigReaders.WithSessions(), onLeader,
 				notAtLevel0(s.getKubeconfig(ofCloud...)), "wait", "exec", "user"),

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
 	names, err := pathNames(c, ofCloud...)
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -28,9 +28,33 @@ func getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	status, err := cloudStatus(c.View, names[0], names[1])
 	if err == nil {
+		s.addTeamSizes(c.View, status)
 		err = query.complete(c.View, &status)
 	}
 	return httpserver.OK(status), err
+}
+
+// teamCounter came after [Clusters] was released.
+type teamCounter interface {
+	TeamSizes(main *fsmpb.Certificate) map[string]int
+}
+
+var _ teamCounter = (*controller.Controller)(nil)
+
+func (s *Service) addTeamSizes(v *fsm.View, status wire.LogicalCloudStatus) {
+	counter, counts := s.clusters.(teamCounter)
+	for _, cluster := range status.Clusters {
+		if !counts || cluster.Users == nil {
+			continue
+		}
+		sizes := counter.TeamSizes(v.Certificate(status.Project, status.Cloud, cluster.Reference))
+		users := *cluster.Users
+		for i := range users {
+			if size, counted := sizes[users[i].UserName]; counted {
+				users[i].Members = &size
+			}
+		}
+	}
 }
 
 // cloudStatus returns the status of a cloud. It fails only if the cloud does not exist.

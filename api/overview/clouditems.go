@@ -28,10 +28,23 @@ func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {
 		c.rows++
+		if clouds.IsFull(row) {
+			c.found = append(c.found, fullCloudItem(row))
+		}
 		if it, due := c.cloudItem(row); due && !listed[it.title] {
 			c.found = append(c.found, it)
 			listed[it.title] = true
 		}
+	}
+}
+
+func fullCloudItem(row *fsmpb.Certificate) item {
+	name := row.GetProject() + "/" + row.GetCloud()
+	return item{
+		kind: attention.CloudFull, object: name, title: "Cloud " + name + " is full in " + row.GetCluster(),
+		text: "Its teams have reached the limit of members, so new ones get no access.", action: "Give a team a cloud of its own.",
+		command:  "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
+		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 }
 

@@ -3,11 +3,15 @@ package page
 import (
 	"cmp"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // cloudPage is the page of one logical cloud. For a live cloud it shows the plan, so pending changes appear only as such.
@@ -19,6 +23,8 @@ type cloudPage struct {
 	Quotas   []*fsmpb.ClusterQuota
 	Members  []cloudMember
 	Clusters []cloudCluster
+	// TeamSizes has a text for each cluster, by the team's user.
+	TeamSizes map[string][]string
 }
 
 // cloudMember is a user or a group with its rights.
@@ -74,7 +80,30 @@ func (v *visit) cloud() (any, error) {
 			p.Clusters = append(p.Clusters, cloudCluster{cell, requestRows(cell.CloudClusterStatus)})
 		}
 	}
+	if slices.ContainsFunc(p.Members, func(m cloudMember) bool { return m.IsTeam }) {
+		p.TeamSizes = v.teamSizes(row.Path)
+	}
 	return p, nil
+}
+
+// teamSizes asks the leader, which alone counts members. Without a leader, the page is shown without them.
+func (v *visit) teamSizes(cloudPath string) map[string][]string {
+	if contact := v.call.Node().LastContact(); contact < 0 || contact > time.Second {
+		return nil
+	}
+	var s wire.LogicalCloudStatus
+	if v.call.Invoke(http.MethodGet, cloudPath+"/status", nil, &s) != nil {
+		return nil
+	}
+	sizes := make(map[string][]string)
+	for _, cluster := range s.Clusters {
+		for _, u := range requestRows(cluster) {
+			if u.Members != nil {
+				sizes[u.UserName] = append(sizes[u.UserName], format.Plural(*u.Members, "member")+" in "+cluster.Reference)
+			}
+		}
+	}
+	return sizes
 }
 
 // grants are the rights in a cloud. For a live cloud they are those of its plan.

@@ -31,6 +31,7 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	if err != nil {
 		return err
 	}
+	t.worker.countMembers(row, accounts)
 	list, err := policyObjects(owner(view, row), cloud, accounts)
 	if err != nil {
 		return err

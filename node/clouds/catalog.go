@@ -91,7 +91,7 @@ func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
 	}
-	list := slices.Concat(w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
+	list := slices.Concat(w.fullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
 	return list[:min(len(list), maxRemarks)]
 }
 
@@ -100,7 +100,7 @@ func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row
 func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {
-		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), isNamespaceRemark)
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return isNamespaceRemark(r) || isFullRemark(r) })
 	}
 	var list []string
 	add := func(what string, found []apiresources.Mismatch) {

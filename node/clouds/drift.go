@@ -121,6 +121,7 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	}
 	accounts := newRoster(view, row, s.worker.cfg.Now())
 	maps.Copy(s.members, accounts.addMembers(s.accounts[who.CloudID()]))
+	s.worker.countMembers(row, accounts)
 	list, err := policyObjects(who, cloud, accounts)
 	if err != nil {
 		return // An invalid plan was never applied, so it has no objects.

@@ -93,6 +93,7 @@ func testLeaversWhileBindingsFail(t *testing.T, s *scene) {
 	require.Contains(t, s.awaitCode("c", 0, CodeApplyFailed), "policy.example.org")
 	require.False(t, s.holds("nina") || s.holds("alice"))
 	s.signIn(d, "web", "omar")
+	require.Equal(t, map[string]int{"web": 1, "data": 1}, d.TeamSizes(s.row("c", 0)))
 
 	s.setSuspension(&fsmpb.SetSuspension{Subject: "id-nina", Lift: true})
 	s.signIn(d, "web", "nina")

@@ -40,6 +40,7 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	if err := t.recordResult(ctx, t.worker.removed(view, row, kept)); err != nil {
 		return err
 	}
+	t.worker.countMembers(row, &roster{})
 	t.worker.checkDriftSoon()
 	t.worker.log.Info("logical cloud removed from cluster", t.logAttrs()...)
 	return nil

@@ -55,6 +55,8 @@ type worker struct {
 	drifted map[rowKey]uint64
 	// attempts has the clouds that have members, or for which a person waits.
 	attempts map[rowKey]lastAttempt
+	// teamSizes has the clouds that have teams.
+	teamSizes map[rowKey]map[string]int
 }
 
 func newWorker(r *run, key clusterKey) *worker {
@@ -68,6 +70,7 @@ func newWorker(r *run, key clusterKey) *worker {
 		tasks: make(map[taskKey]*task), link: newLink(), idle: idle,
 		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), waited: make(map[rowKey]bool),
 		otherClusterSeen: true, drifted: make(map[rowKey]uint64), attempts: make(map[rowKey]lastAttempt),
+		teamSizes: make(map[rowKey]map[string]int),
 	}
 }
 

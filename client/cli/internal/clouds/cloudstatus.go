@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type cloudStatusFlags struct {
@@ -93,7 +95,7 @@ func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
 	if withUsers {
 		cloudUserRows(g, s)
 	}
-	for _, line := range append(clusterWarnings(s), pendingNotes(s)...) {
+	for _, line := range slices.Concat(teamNotes(s), clusterWarnings(s), pendingNotes(s)) {
 		g.Note("%s", line)
 	}
 	if n := len(s.Actions); n > 0 {
@@ -123,6 +125,17 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	for _, row := range rows {
 		g.Row(row...)
 	}
+}
+
+func teamNotes(s wire.LogicalCloudStatus) (lines []string) {
+	for _, cluster := range s.Clusters {
+		for _, u := range pointedTo(cluster.Users) {
+			if u.Members != nil {
+				lines = append(lines, fmt.Sprintf("team %s has %s in %s", u.UserName, format.Plural(*u.Members, "member"), cluster.Reference))
+			}
+		}
+	}
+	return lines
 }
 
 // clusterWarnings returns warnings about individual Kubernetes clusters, such as an unfinished removal. The overall state of

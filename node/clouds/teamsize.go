@@ -1,0 +1,66 @@
+package clouds
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Members are no rows of the state, so only the leader knows their number. That a cloud is full is replicated, as a remark.
+
+// CodeTooManyMembers is the [Problem] of a person who cannot join a cloud that has [MaxMembers]. Waiting does not help her.
+const CodeTooManyMembers = "too-many-members"
+
+// fullRemark begins a remark that is stored in the state, so it must not change.
+const fullRemark = "new members are refused: "
+
+func isFullRemark(remark string) bool { return strings.HasPrefix(remark, fullRemark) }
+
+// IsFull reports whether a cloud has [MaxMembers] in the cluster of its main row.
+func IsFull(main *fsmpb.Certificate) bool {
+	return slices.ContainsFunc(main.GetRemarks(), isFullRemark)
+}
+
+// TeamSizes returns how many members of each team have an account in the cluster of a cloud's main row, by the team's user. It
+// returns nil unless this node leads and has counted them. The caller must not change the map.
+func (c *Controller) TeamSizes(main *fsmpb.Certificate) map[string]int {
+	c.mu.Lock()
+	w := c.workers[clusterOf(main)]
+	c.mu.Unlock()
+	if w == nil {
+		return nil
+	}
+	return w.teamSizesOf(main)
+}
+
+func (w *worker) teamSizesOf(main *fsmpb.Certificate) map[string]int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.teamSizes[keyOf(main)]
+}
+
+func (w *worker) countMembers(main *fsmpb.Certificate, accounts *roster) {
+	sizes := make(map[string]int)
+	for _, user := range accounts.teams {
+		sizes[user] = len(accounts.members[user])
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.teamSizes, keyOf(main))
+	if len(sizes) > 0 {
+		w.teamSizes[keyOf(main)] = sizes
+	}
+}
+
+func (w *worker) fullRemarks(main *fsmpb.Certificate) []string {
+	total := 0
+	for _, size := range w.teamSizesOf(main) {
+		total += size
+	}
+	if total < MaxMembers {
+		return nil
+	}
+	return []string{fmt.Sprintf("%sthe teams have reached the limit of %d members: give a team a cloud of its own", fullRemark, MaxMembers)}
+}
