@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -137,6 +138,9 @@ func pendingToken(reference string, err error) error {
 	var why *controller.Problem
 	if !errors.As(err, &why) {
 		return err
+	}
+	if why.Code == controller.CodeTooManyMembers {
+		return problem.New(problem.TooMany, "cluster reference %s: %s", reference, why.Detail)
 	}
 	return &pendingTokenError{wire.PendingKubeconfig{
 		Reference: reference, Waiting: []string{reference}, Step: wire.CloudStepRequest, Reason: why.Code,

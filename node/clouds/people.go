@@ -124,7 +124,7 @@ func (r accountRequest) annotate(ctx context.Context, account string) (bool, err
 
 func (r accountRequest) applyMember(ctx context.Context, account string) error {
 	if bound := r.worker.boundMembers(r.main); !bound[account] && len(bound) >= MaxMembers {
-		return reasonErrorf(CodeApplyFailed, "the cloud has %d members in this cluster, which is the limit: "+
+		return reasonErrorf(CodeTooManyMembers, "the cloud has %d members in this cluster, which is the limit: "+
 			"its operator can give a team a cloud of its own", MaxMembers)
 	}
 	who := owner(r.view, r.main)
