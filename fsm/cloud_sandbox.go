@@ -1,0 +1,42 @@
+package fsm
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// CloudSandbox decides commands about logical clouds on a private copy of their tables. It shares no memory with the replicated
+// state, and its other tables are empty.
+type CloudSandbox struct{ store *store }
+
+// CloudSandbox copies the clouds, their clusters and the counters.
+func (v *View) CloudSandbox() *CloudSandbox {
+	s := newStore()
+	txn := s.db.Txn(true)
+	for _, table := range []string{tableMeta, tableObjects, tableCertificates} {
+		for row := range lowerBound[proto.Message](v.txn, table, nil) {
+			mustInsert(txn, table, proto.Clone(row))
+		}
+	}
+	txn.Commit()
+	return &CloudSandbox{store: s}
+}
+
+// View returns the state of the copy.
+func (s *CloudSandbox) View() *View { return s.store.view() }
+
+// Decide fills in a command's version and session, and applies it to the copy. The error is a [*Refusal].
+func (s *CloudSandbox) Decide(c *fsmpb.Command) (any, error) {
+	before := s.View()
+	if err := before.Accepts(c); err != nil {
+		return nil, err
+	}
+	c.Version = CommandVersion
+	c.Session = before.Meta().GetSession()
+	w := beginEntry(s.store.db, before.Meta().GetAppliedIndex()+1, c.GetSession())
+	defer w.abort()
+	result := w.apply(c)
+	w.commit()
+	return result.Value, result.Err()
+}
