@@ -2994,6 +2994,32 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/dry-run:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: dryRunLogicalClouds
+      tags: [clouds]
+      summary: Check changes of logical clouds, and store nothing
+      description: |
+        The leader runs the changes in order on a copy of its state, with the checks of the real
+        requests. It assumes that missing projects are created, and that a running termination
+        succeeds. Roles: admin, operator, viewer. A viewer's changes in its projects are judged
+        like those of an operator without limits.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/DryRun"}
+      responses:
+        "200":
+          description: What would be refused.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DryRunResult"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/termination:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -5905,6 +5931,36 @@ components:
         step: {$ref: "#/components/schemas/CloudStep"}
         reason: {$ref: "#/components/schemas/WaitReason"}
         certificate: {$ref: "#/components/schemas/CertificateStatus"}
+    DryRun:
+      type: object
+      additionalProperties: false
+      required: [clouds]
+      properties:
+        clouds: {type: array, minItems: 1, items: {$ref: "#/components/schemas/DryRunCloud"}}
+    DryRunCloud:
+      type: object
+      additionalProperties: false
+      required: [project, name, action]
+      properties:
+        project: {type: string}
+        name: {type: string}
+        changes: {type: array, items: {$ref: "#/components/schemas/DryRunChange"}}
+        action: {type: string, enum: [instantiate, update], description: What follows the changes.}
+    DryRunChange:
+      type: object
+      additionalProperties: false
+      required: [method, kind, name]
+      properties:
+        method: {type: string, enum: [POST, PUT, DELETE]}
+        kind: {type: string, enum: [cloud, cluster, permission, quota, key-values], description: "`cluster` is a cluster reference."}
+        name: {type: string}
+        body: {type: object, description: The body of the real request., x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
+    DryRunResult:
+      type: object
+      additionalProperties: false
+      required: [refusals]
+      properties:
+        refusals: {type: array, items: {type: string}, description: "Messages that begin with `PROJECT/CLOUD:`. Empty if all is accepted."}
     WaitReason:
       type: object
       additionalProperties: false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
@@ -22,6 +23,18 @@ const (
 )
 
 type matcher func(*apiresources.Catalog) []apiresources.Mismatch
+
+func (s *Service) clouds() objects[*fsmpb.LogicalCloud, wire.LogicalCloud] {
+	return clouds.checkedBy(s.matchClusterRoles)
+}
+
+func (s *Service) permissions() objects[*fsmpb.UserPermission, wire.UserPermission] {
+	return permissions.checkedBy(s.matchPermission)
+}
+
+func (s *Service) quotas() objects[*fsmpb.ClusterQuota, wire.ClusterQuota] {
+	return quotas.checkedBy(s.matchQuota)
+}
 
 func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) error {
 	return s.match(c, p.GetProject(), p.GetCloud(), "spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {

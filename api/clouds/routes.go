@@ -72,6 +72,7 @@ func (s *Service) Routes() []httpserver.Route {
 			op(get, projectPath, projectReaders.WithSessions(), reads, projects.get),
 			op(put, projectPath, projectChangers.WithSessions(), onLeader, projects.replace),
 			op(del, projectPath, projectChangers.WithSessions(), onLeader, projects.remove),
+			op(post, "/v2/dry-run", sharedReaders.NoSessions(), onLeader, httpserver.WithBody(s.dryRun)),
 			op(post, "/v2/cluster-providers", changers.NoSessions(), onLeader, s.createProvider),
 			op(get, "/v2/cluster-providers", sharedReaders.WithSessions(), reads, providers.list),
 			op(get, providerPath, sharedReaders.WithSessions(), reads, providers.get),
@@ -96,11 +97,10 @@ func (s *Service) Routes() []httpserver.Route {
 			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", kubeconfigReaders.WithSessions(), onLeader,
 				notAtLevel0(s.getKubeconfig(projectParam, cloudParam, referenceParam)), "wait", "exec", "user"),
 		},
-		clouds.checkedBy(s.matchClusterRoles).routes(projectPath+"/logical-clouds", projectChangers.NoSessions(), projectReaders.WithSessions()),
+		s.clouds().routes(projectPath+"/logical-clouds", projectChangers.NoSessions(), projectReaders.WithSessions()),
 		references.routes(cloudPath+"/cluster-references", projectChangers.NoSessions(), projectReaders.WithSessions()),
-		permissions.checkedBy(s.matchPermission).
-			routes(cloudPath+"/user-permissions", projectChangers.NoSessions(), projectReaders.WithSessions()),
-		quotas.checkedBy(s.matchQuota).routes(cloudPath+"/cluster-quotas", projectChangers.WithSessions(), projectReaders.WithSessions()),
+		s.permissions().routes(cloudPath+"/user-permissions", projectChangers.NoSessions(), projectReaders.WithSessions()),
+		s.quotas().routes(cloudPath+"/cluster-quotas", projectChangers.WithSessions(), projectReaders.WithSessions()),
 		keyValues.routes(cloudPath+"/kv-pairs", projectChangers.WithSessions(), projectReaders.WithSessions()),
 		s.emcoRoutes(),
 	)

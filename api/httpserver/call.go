@@ -43,6 +43,8 @@ type Call struct {
 	// View is nil on routes that are not reads.
 	View  *fsm.View
 	AgeMs int64
+	// sandbox replaces the replicated state, if it is set.
+	sandbox *fsm.CloudSandbox
 }
 
 // Context returns the request's context, which is canceled when the client disconnects.
@@ -70,7 +72,12 @@ func (c *Call) RequestID() string { return c.id }
 func (c *Call) Param(name string) string { return c.echo.Param(name) }
 
 // Node returns the cluster member that handles the request.
-func (c *Call) Node() Node { return c.server.cfg.Node }
+func (c *Call) Node() Node {
+	if c.sandbox != nil {
+		return sandboxNode{c.server.cfg.Node, c.sandbox}
+	}
+	return c.server.cfg.Node
+}
 
 // Shares returns the component that distributes the keys of shared pools among pods. It is nil if the remote signer is
 // disabled.
@@ -189,7 +196,7 @@ func (c *Call) Change(cmd *fsmpb.Command) (Answer, error) {
 // lock that all callers with restricted access share (see [access.Caller.Limited]), so none of them can modify the state in
 // between. Guard also confirms that this node is the leader. It does nothing for an unrestricted caller.
 func (c *Call) Guard() (release func(), err error) {
-	if !c.Caller.Limited() {
+	if !c.Caller.Limited() || c.sandbox != nil {
 		return func() {}, nil
 	}
 	guarded := c.server.guarded

@@ -168,6 +168,7 @@ var cloudRights = func() map[string]rights {
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		all["POST "+cloud+"/"+action] = rights{roles: change, limited: own}
 	}
+	all["POST /v2/dry-run"] = rights{roles: read, limited: shown}
 	all["GET "+cloud+"/termination"] = rights{roles: change, limited: own}
 	all["POST /v2/cluster-providers/{provider}/clusters/{cluster}/move-clouds"] = rights{roles: change}
 	for _, route := range []string{"GET " + cloud + "/tokens", "POST " + cloud + "/tokens", "DELETE " + cloud + "/tokens/{id}"} {

@@ -62,6 +62,8 @@ var mayBeEmpty = map[string]string{
 	"ClusterReferenceSpec":  "loadBalancerIP",
 	"ConnectionTLS":         "certificate key",
 	"DepositData":           "signature",
+	"DryRunChange":          "body",
+	"DryRunCloud":           "changes",
 	"ExitBatch":             "capellaForkVersion",
 	"ExitRequest":           "capellaForkVersion submit validatorIndex",
 	"HistoryExport":         "exportId force",

@@ -40,7 +40,7 @@ func TestApplyAndExport(t *testing.T) {
 		before := len(cluster.Requests())
 		out := sh.do(t, line)
 		for _, r := range cluster.Requests()[before:] {
-			require.Equal(t, http.MethodGet, r.Method, r.Path)
+			require.True(t, r.Method == http.MethodGet || r.Path == "/v2/dry-run", r.Path)
 		}
 		return out
 	}
@@ -58,6 +58,38 @@ func TestApplyAndExport(t *testing.T) {
 	require.Contains(t, onlyReads(changed), "unchanged")
 	sh.do(t, "clouds quotas update lab api small --hard pods=7") // as after an interrupted apply
 	require.Contains(t, sh.do(t, applyWith(t, "pods: 20", "pods: 7", "- {name: nodes", "#")), "lab/api: update")
+}
+
+func TestDryRunRefusesWhatApplyRefuses(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		live    bool
+		refusal string
+		changes []string
+	}{
+		{false, "invalid Kubernetes quantity", []string{"pods: 20", "pods: 8GB"}},
+		{false, "not among the cloud's groups", []string{"groups: [ops]", "groups: [opps]"}},
+		{false, "not among the cloud's users", []string{"verbs: [get]}", "verbs: [get], users: [alise]}"}},
+		{false, "instantiate", []string{"clusterRoles:", "#", "- {name: pods", "#"}},
+		{true, "invalid label value", []string{"expiration: 30d", "labels: {a: 'no label'}"}},
+		{true, "acme/usa", []string{"acme/us", "acme/usa"}},
+		{true, "Instantiated", []string{"expiration: 30d", "keyAlgorithm: Ed25519"}},
+	} {
+		_, sh := described(t)
+		if c.live {
+			sh.do(t, applyWith(t))
+		}
+		require.Contains(t, sh.fails(t, applyWith(t, c.changes...)+" --dry-run"), c.refusal)
+		require.Contains(t, sh.fails(t, applyWith(t, c.changes...)), c.refusal)
+	}
+}
+
+func TestDryRunSeesEarlierChanges(t *testing.T) {
+	t.Parallel()
+	_, sh := described(t)
+	copied := writeFile(t, strings.ReplaceAll(apiCloud, "lab", "other"))
+	require.Regexp(t, "other/api: instantiate: .*namespace api", sh.fails(t, applyWith(t)+" --dry-run -f "+copied))
+	sh.do(t, applyWith(t), applyWith(t, "[alice]", "[bob]", "verbs: [get]}", "verbs: [get], users: [bob]}")+" --dry-run")
 }
 
 func TestApplyRemovesDespiteARejection(t *testing.T) {

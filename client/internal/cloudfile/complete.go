@@ -50,7 +50,7 @@ func (c *Cloud) complete() error {
 	)...)
 }
 
-// checkCounts refuses what the servers would, so that a dry run does too. It runs first, because other checks compare all entries.
+// checkCounts runs first, because other checks compare all entries.
 func (s *spec) checkCounts() error {
 	users := slices.DeleteFunc(Users(s.LogicalCloudSpec), func(user string) bool { return user == "" })
 	slices.Sort(users)

@@ -82,8 +82,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	return p, nil
 }
 
-func (p *Plan) add(operation, kind, name string, details []string, send func(context.Context) error) {
-	p.Changes = append(p.Changes, document.Change{Operation: operation, Kind: kind, Name: name, Details: details, Send: send})
+func (p *Plan) add(operation, kind, name string, details []string, body any, send func(context.Context) error) {
+	p.Changes = append(p.Changes, document.Change{Operation: operation, Kind: kind, Name: name, Details: details, Body: body, Send: send})
 }
 
 // IsLive reports whether a cloud was instantiated, and not terminated since.
@@ -135,7 +135,7 @@ func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
 		}
 		effect := fmt.Sprintf("keeps namespace %s in %s/%s, unless its deletion has begun",
 			p.old.Spec.Namespace, c.ClusterProvider, c.Cluster)
-		p.add(document.Modify, "removal from cluster", c.Reference, []string{effect}, nil)
+		p.add(document.Modify, "removal from cluster", c.Reference, []string{effect}, nil, nil)
 		p.savesNamespace = !IsLive(p.state)
 	}
 }
@@ -148,7 +148,7 @@ func (p *Plan) addPending(pending []wire.CloudChange) {
 		details = append(details, Describe(c, p.keepNamespace))
 	}
 	if len(details) > 0 {
-		p.add(document.Modify, "pending changes of", p.Cloud, details, nil)
+		p.add(document.Modify, "pending changes of", p.Cloud, details, nil, nil)
 	}
 }
 
@@ -177,9 +177,9 @@ func (p *Plan) compareCloud() {
 		wanted.Spec.Identities = map[string]wire.CloudIdentity{}
 	}
 	if p.state == "" {
-		p.add(document.Add, "cloud", p.Cloud, document.Differences(nil, wanted), p.create)
+		p.add(document.Add, "cloud", p.Cloud, document.Differences(nil, wanted), wanted, p.create)
 	} else if lines := document.Differences(p.old.object(), wanted); len(lines) > 0 {
-		p.add(document.Modify, "cloud", p.Cloud, lines, sending(p.client.LogicalClouds(p.Project).Put, wanted))
+		p.add(document.Modify, "cloud", p.Cloud, lines, wanted, sending(p.client.LogicalClouds(p.Project).Put, wanted))
 	}
 }
 
@@ -216,15 +216,15 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
 	for _, was := range old {
 		if _, stays := find(wanted, was.name()); !stays {
-			p.add(document.Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) })
+			p.add(document.Remove, kind, was.name(), nil, nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) })
 		}
 	}
 	for _, is := range wanted {
 		object := is.object(p.wanted.Spec.Namespace)
 		if was, exists := find(old, is.name()); !exists {
-			p.add(document.Add, kind, is.name(), document.Differences(nil, object), sending(objects.Create, object))
+			p.add(document.Add, kind, is.name(), document.Differences(nil, object), object, sending(objects.Create, object))
 		} else if lines := document.Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
-			p.add(document.Modify, kind, is.name(), lines, sending(objects.Put, object))
+			p.add(document.Modify, kind, is.name(), lines, object, sending(objects.Put, object))
 		}
 	}
 }

@@ -20,6 +20,8 @@ type Change struct {
 
 	// Send applies the change. It is nil if there is nothing to send.
 	Send func(context.Context) error `json:"-"`
+	// Body is the object that Send sends for a cloud, if any.
+	Body any `json:"-"`
 }
 
 // EndsDispute is a detail of the change that applies a disputed cloud or pool again.

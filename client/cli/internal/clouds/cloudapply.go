@@ -76,7 +76,7 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil,
 		"YAML or JSON file with clouds and pools, or a folder of them; -: standard input; repeat for more (required)")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences and change nothing")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences, have the servers check them, and change nothing")
 	flags.BoolVar(&f.options.Prune, "prune", false, "remove the clouds from clusters that they no longer name")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
 	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
@@ -110,11 +110,12 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 			return errors.Join(r.failed, ctx.Err())
 		}
 	}
-	var started []*cloudfile.Plan
+	var planned, started []*cloudfile.Plan
 	for _, cloud := range files.clouds {
 		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.options)
 		r.failed = errors.Join(r.failed, err)
 		if err == nil {
+			planned = append(planned, plan)
 			warnOf(cmd, plan.Name(), plan.Warnings)
 		}
 		if err == nil && r.start(ctx, plan, cloudHeading(plan), plan.Changes) && f.wait {
@@ -123,6 +124,10 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())
 		}
+	}
+	if f.dryRun {
+		refused := cloudfile.DryRun(ctx, c, planned, func(text string) { kit.Warn(cmd, text) })
+		r.failed = errors.Join(r.failed, refused)
 	}
 	r.pruneOthers(ctx, cmd, c, files.clouds)
 	ctx, cancel := f.Limit(ctx)
