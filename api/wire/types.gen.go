@@ -188,6 +188,72 @@ func (e DepositState) Valid() bool {
 	}
 }
 
+// Defines values for DryRunChangeKind.
+const (
+	DryRunChangeKindCloud      DryRunChangeKind = "cloud"
+	DryRunChangeKindCluster    DryRunChangeKind = "cluster"
+	DryRunChangeKindKeyValues  DryRunChangeKind = "key-values"
+	DryRunChangeKindPermission DryRunChangeKind = "permission"
+	DryRunChangeKindQuota      DryRunChangeKind = "quota"
+)
+
+// Valid indicates whether the value is a known member of the DryRunChangeKind enum.
+func (e DryRunChangeKind) Valid() bool {
+	switch e {
+	case DryRunChangeKindCloud:
+		return true
+	case DryRunChangeKindCluster:
+		return true
+	case DryRunChangeKindKeyValues:
+		return true
+	case DryRunChangeKindPermission:
+		return true
+	case DryRunChangeKindQuota:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for DryRunChangeMethod.
+const (
+	DryRunChangeMethodDELETE DryRunChangeMethod = "DELETE"
+	DryRunChangeMethodPOST   DryRunChangeMethod = "POST"
+	DryRunChangeMethodPUT    DryRunChangeMethod = "PUT"
+)
+
+// Valid indicates whether the value is a known member of the DryRunChangeMethod enum.
+func (e DryRunChangeMethod) Valid() bool {
+	switch e {
+	case DryRunChangeMethodDELETE:
+		return true
+	case DryRunChangeMethodPOST:
+		return true
+	case DryRunChangeMethodPUT:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for DryRunCloudAction.
+const (
+	DryRunCloudActionInstantiate DryRunCloudAction = "instantiate"
+	DryRunCloudActionUpdate      DryRunCloudAction = "update"
+)
+
+// Valid indicates whether the value is a known member of the DryRunCloudAction enum.
+func (e DryRunCloudAction) Valid() bool {
+	switch e {
+	case DryRunCloudActionInstantiate:
+		return true
+	case DryRunCloudActionUpdate:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for HistoryResult.
 const (
 	HistoryResultImported HistoryResult = "imported"
@@ -2150,6 +2216,9 @@ type CloudUserStatus struct {
 	// Credential `certificate` or `token`.
 	Credential string `json:"credential"`
 
+	// Members For a team, how many members have a service account in the cluster. Only the leader's answer to `status` has it.
+	Members *int `json:"members,omitempty"`
+
 	// Ready Whether the user can get a kubeconfig.
 	Ready bool `json:"ready"`
 
@@ -2488,6 +2557,46 @@ type DiskState struct {
 
 	// Low Its free space is below `--min-free-disk`.
 	Low bool `json:"low"`
+}
+
+// DryRun defines model for DryRun.
+type DryRun struct {
+	Clouds []DryRunCloud `json:"clouds"`
+}
+
+// DryRunChange defines model for DryRunChange.
+type DryRunChange struct {
+	// Body The body of the real request.
+	Body json.RawMessage `json:"body,omitempty,omitzero"`
+
+	// Kind `cluster` is a cluster reference.
+	Kind   DryRunChangeKind   `json:"kind"`
+	Method DryRunChangeMethod `json:"method"`
+	Name   string             `json:"name"`
+}
+
+// DryRunChangeKind `cluster` is a cluster reference.
+type DryRunChangeKind string
+
+// DryRunChangeMethod defines model for DryRunChange.Method.
+type DryRunChangeMethod string
+
+// DryRunCloud defines model for DryRunCloud.
+type DryRunCloud struct {
+	// Action What follows the changes.
+	Action  DryRunCloudAction `json:"action"`
+	Changes []DryRunChange    `json:"changes,omitempty,omitzero"`
+	Name    string            `json:"name"`
+	Project string            `json:"project"`
+}
+
+// DryRunCloudAction What follows the changes.
+type DryRunCloudAction string
+
+// DryRunResult defines model for DryRunResult.
+type DryRunResult struct {
+	// Refusals Messages that begin with `PROJECT/CLOUD:`. Empty if all is accepted.
+	Refusals []string `json:"refusals"`
 }
 
 // Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
@@ -5838,6 +5947,9 @@ type CreateControllerJSONRequestBody = Controller
 
 // PutControllerJSONRequestBody defines body for PutController for application/json ContentType.
 type PutControllerJSONRequestBody = Controller
+
+// DryRunLogicalCloudsJSONRequestBody defines body for DryRunLogicalClouds for application/json ContentType.
+type DryRunLogicalCloudsJSONRequestBody = DryRun
 
 // CreateTrafficControllerJSONRequestBody defines body for CreateTrafficController for application/json ContentType.
 type CreateTrafficControllerJSONRequestBody = Controller
