@@ -165,7 +165,7 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 	}
 	q.retryForever = retryOptions.retryForever
 	q.trouble = retryOptions.trouble
-	status, err := get[wire.PodStatus](ctx, c, q)
+	status, err := doAs[wire.PodStatus](ctx, c, q)
 	if err != nil {
 		return status, fmt.Errorf("allocation of pod %s/%s: %w", namespace, pod, err)
 	}
@@ -182,7 +182,7 @@ func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) 
 func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	q := p.listCall(pathAssignments, "consistency", string(consistency))
 	q.limit = maxList
-	assignments, err := get[wire.Assignments](ctx, p.c, q)
+	assignments, err := doAs[wire.Assignments](ctx, p.c, q)
 	if err != nil {
 		return assignments, fmt.Errorf("assignments: %w", err)
 	}
@@ -195,14 +195,4 @@ func podCall(method, namespace, pod string) (call, error) {
 		return call{}, err
 	}
 	return call{method: method, path: pathAllocations + "/" + namespace + "/" + pod}, nil
-}
-
-// get sends a call and decodes its answer.
-func get[T any](ctx context.Context, c *Client, q call) (T, error) {
-	r, err := c.do(ctx, q)
-	if err != nil {
-		var none T
-		return none, err
-	}
-	return decode[T](r)
 }

@@ -37,7 +37,7 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 	if from > 0 {
 		query.Set("from", strconv.FormatInt(from, 10))
 	}
-	page, err := get[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query})
+	page, err := doAs[wire.AuditPage](ctx, c, call{method: http.MethodGet, path: pathAudit, query: query})
 	if err != nil {
 		return page, fmt.Errorf("audit records: %w", err)
 	}
@@ -49,7 +49,7 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 
 // KeyEvents returns what happened to a key, including the pods that had it. Only admins without limits may call it.
 func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wire.KeyEvents, error) {
-	list, err := get[wire.KeyEvents](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String() + "/events"})
+	list, err := doAs[wire.KeyEvents](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String() + "/events"})
 	if err != nil {
 		return list, fmt.Errorf("events of key %s: %w", pubkey, err)
 	}

@@ -110,7 +110,7 @@ func (c *Client) restore(ctx context.Context, w RestoreOptions, q call) (wire.Re
 	if w.KeepRemovedKEKs {
 		q.query.Set("keepRemovedKeks", strconv.FormatBool(true))
 	}
-	done, err := get[wire.RestoredBackup](ctx, c, q)
+	done, err := doAs[wire.RestoredBackup](ctx, c, q)
 	if err != nil {
 		return done, fmt.Errorf("restore: %w", err)
 	}
@@ -119,7 +119,7 @@ func (c *Client) restore(ctx context.Context, w RestoreOptions, q call) (wire.Re
 
 // Backups returns the status of scheduled backups.
 func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
-	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups})
+	b, err := doAs[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups})
 	if err != nil {
 		return b, fmt.Errorf("scheduled backups: %w", err)
 	}
@@ -140,7 +140,7 @@ func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
 
 func (c *Client) listBackups(ctx context.Context, flag string) (wire.Backups, error) {
 	const readTime = 20 * time.Second // This is the server's own time limit.
-	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{flag: {"true"}}, wait: readTime})
+	b, err := doAs[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{flag: {"true"}}, wait: readTime})
 	if err != nil {
 		return b, fmt.Errorf("list backups: %w", err)
 	}

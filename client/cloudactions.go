@@ -41,7 +41,7 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return wire.LogicalCloudStatus{}, err
 	}
-	return get[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodGet, path: cloudPath(project, cloud) + "/status"})
+	return doAs[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodGet, path: cloudPath(project, cloud) + "/status"})
 }
 
 // Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to finish. A Problem of type
@@ -75,7 +75,7 @@ func (c *Client) PreviewTermination(ctx context.Context, project, cloud string, 
 		return wire.TerminationPreview{}, err
 	}
 	q := call{method: http.MethodGet, path: cloudPath(project, cloud) + "/termination", query: o.query(), wait: previewTime}
-	preview, err := get[wire.TerminationPreview](ctx, c, q)
+	preview, err := doAs[wire.TerminationPreview](ctx, c, q)
 	if err != nil {
 		return preview, fmt.Errorf("preview the termination of logical cloud %s/%s: %w", project, cloud, err)
 	}
@@ -116,7 +116,7 @@ var errNotStarted = errors.New("the status shows that it did not start")
 func (c *Client) actOnce(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
 ) (wire.LogicalCloudStatus, error) {
-	now, lost := get[wire.LogicalCloudStatus](ctx, c,
+	now, lost := doAs[wire.LogicalCloudStatus](ctx, c,
 		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), query: o.query(), once: true})
 	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The client reports these as errors.
 	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated

@@ -140,7 +140,7 @@ func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 
 // Seed returns whether the cluster has a seed, and the recipient (the leader's public key) to which a new seed must be encrypted.
 func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
-	status, err := get[wire.SeedStatus](ctx, c, call{method: http.MethodGet, path: pathSeed})
+	status, err := doAs[wire.SeedStatus](ctx, c, call{method: http.MethodGet, path: pathSeed})
 	if err != nil {
 		return status, fmt.Errorf("seed of the cluster: %w", err)
 	}

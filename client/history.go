@@ -34,7 +34,7 @@ func (c *Client) ImportHistory(
 		if err != nil {
 			return done, fmt.Errorf("%w: %w", ErrRequest, err)
 		}
-		answer, err := get[wire.ImportedHistories](ctx, c,
+		answer, err := doAs[wire.ImportedHistories](ctx, c,
 			call{method: http.MethodPost, path: pathKeys + "/import-history", query: query, body: body})
 		if err == nil {
 			err = checkHistories(batch.Keys, answer.Keys)
@@ -103,7 +103,7 @@ func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, re
 	for _, key := range keys {
 		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
-	answer, err := get[json.RawMessage](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export-history", json: request})
+	answer, err := doAs[json.RawMessage](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export-history", json: request})
 	if err != nil {
 		return nil, err
 	}

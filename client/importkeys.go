@@ -84,7 +84,7 @@ func (c *Client) submitKeys(
 	if err != nil {
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
-	answer, err := get[wire.ImportedKeys](ctx, c,
+	answer, err := doAs[wire.ImportedKeys](ctx, c,
 		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed, Pool: pool}})
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 // MissingDeposits takes 1 to 1,000 public keys ("0x…") and returns those that have no deposit on the cluster's chain. A
 // Problem of type wrong-state means that the leader cannot tell yet which deposits exist.
 func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
-	answer, err := get[wire.PublicKeys](ctx, c,
+	answer, err := doAs[wire.PublicKeys](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
 	return answer.Pubkeys, err
 }

@@ -23,7 +23,7 @@ func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.Key
 	if check.Operation == wire.KeyCheckOperationExit {
 		q.wait = beaconWait
 	}
-	answer, err := get[wire.KeyFindings](ctx, c, q)
+	answer, err := doAs[wire.KeyFindings](ctx, c, q)
 	if err != nil {
 		return nil, fmt.Errorf("check keys: %w", err)
 	}

@@ -81,7 +81,7 @@ func (k KubernetesClusters) check(ctx context.Context, name, operation string) (
 	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
 		return wire.ClusterCheck{}, err
 	}
-	result, err := get[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + operation, wait: checkTime})
+	result, err := doAs[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + operation, wait: checkTime})
 	if err != nil {
 		return result, fmt.Errorf("check %s %s: %w", o.what, name, err)
 	}

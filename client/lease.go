@@ -30,7 +30,7 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 	if begin {
 		q.query.Set("begin", "true")
 	}
-	lease, err := get[wire.Lease](ctx, c, q)
+	lease, err := doAs[wire.Lease](ctx, c, q)
 	switch {
 	case IsType(err, TypeNotTheHolder):
 		err = c.confirmCluster(ctx, err)

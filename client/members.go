@@ -32,7 +32,7 @@ const (
 
 // AddMember adds the node with this Raft address (host:port). The new member becomes a voter automatically once it has caught up.
 func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error) {
-	m, err := get[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
+	m, err := doAs[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
 	if err != nil {
 		return m, fmt.Errorf("add %s: %w", raft, err)
 	}
@@ -68,7 +68,7 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 // there is none yet. If the given ID is empty, the cluster chooses a suitable member. In that case the request is not
 // repeated after a lost answer, because that could transfer the leadership a second time.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
-	done, err := get[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
+	done, err := doAs[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
 	if err != nil {
 		return "", fmt.Errorf("transfer leadership: %w", err)
 	}
@@ -77,7 +77,7 @@ func (c *Client) Transfer(ctx context.Context, to string) (leader string, err er
 
 // SetNetwork corrects the record of the network to which the cluster's data belongs, and returns what is known afterwards.
 func (c *Client) SetNetwork(ctx context.Context, network wire.Network) (wire.Network, error) {
-	known, err := get[wire.Network](ctx, c, call{method: http.MethodPut, path: pathNetwork, json: network})
+	known, err := doAs[wire.Network](ctx, c, call{method: http.MethodPut, path: pathNetwork, json: network})
 	if err != nil {
 		return known, fmt.Errorf("set the network: %w", err)
 	}

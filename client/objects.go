@@ -104,7 +104,7 @@ func (o Objects[T]) List(ctx context.Context) ([]T, error) {
 	if err := checkNames(o.parent...); err != nil {
 		return nil, err
 	}
-	list, err := get[[]T](ctx, o.c, call{method: http.MethodGet, path: o.path, limit: maxList})
+	list, err := doAs[[]T](ctx, o.c, call{method: http.MethodGet, path: o.path, limit: maxList})
 	if err != nil {
 		return nil, fmt.Errorf("list every %s: %w", o.what, err)
 	}
@@ -149,7 +149,7 @@ func (o Objects[T]) one(ctx context.Context, name, doing string, q call) (T, err
 	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
 		return none, err
 	}
-	object, err := get[T](ctx, o.c, q)
+	object, err := doAs[T](ctx, o.c, q)
 	if err == nil && o.name(object) != name {
 		err = fmt.Errorf("%w: it is for %.80q", ErrAnswer, o.name(object))
 	}

@@ -12,7 +12,7 @@ import (
 // disconnected, so its answer is used only if no other server knows a leader.
 func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	q := call{method: http.MethodGet, path: "/v1/overview"}
-	overview, err := get[wire.Overview](ctx, c, q)
+	overview, err := doAs[wire.Overview](ctx, c, q)
 	if err != nil {
 		return overview, fmt.Errorf("overview: %w", err)
 	}
@@ -34,7 +34,7 @@ func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 
 // Session returns the name and role that the cluster gives the client's credentials.
 func (c *Client) Session(ctx context.Context) (wire.Session, error) {
-	session, err := get[wire.Session](ctx, c, call{method: http.MethodGet, path: "/v1/session"})
+	session, err := doAs[wire.Session](ctx, c, call{method: http.MethodGet, path: "/v1/session"})
 	if err != nil {
 		return session, fmt.Errorf("check credentials: %w", err)
 	}

@@ -20,7 +20,7 @@ const (
 
 // Key returns one key by its public key.
 func (c *Client) Key(ctx context.Context, pubkey validator.PublicKey) (wire.Key, error) {
-	key, err := get[wire.Key](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String()})
+	key, err := doAs[wire.Key](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String()})
 	if err != nil {
 		return key, fmt.Errorf("key %s: %w", pubkey, err)
 	}
@@ -34,7 +34,7 @@ func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string
 
 // KeyPage returns one page of this pool's keys. See [Client.KeyPage].
 func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
-	page, err := get[wire.KeyPage](ctx, p.c, p.listCall(pathKeys, "state", string(state), "cursor", cursor))
+	page, err := doAs[wire.KeyPage](ctx, p.c, p.listCall(pathKeys, "state", string(state), "cursor", cursor))
 	if err != nil {
 		return page, fmt.Errorf("keys: %w", err)
 	}
@@ -44,7 +44,7 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 // KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally one or none. Servers before
 // 0.8.0 refuse the parameter validatorIndex.
 func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
-	page, err := get[wire.KeyPage](ctx, c, c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
+	page, err := doAs[wire.KeyPage](ctx, c, c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
 	if err != nil {
 		return nil, fmt.Errorf("keys: %w", err)
 	}
@@ -66,7 +66,7 @@ func (p Pool) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key,
 
 // Deposit returns the deposit for one public key.
 func (c *Client) Deposit(ctx context.Context, pubkey validator.PublicKey) (wire.Deposit, error) {
-	deposit, err := get[wire.Deposit](ctx, c, call{method: http.MethodGet, path: pathDeposits + "/" + pubkey.String()})
+	deposit, err := doAs[wire.Deposit](ctx, c, call{method: http.MethodGet, path: pathDeposits + "/" + pubkey.String()})
 	if err != nil {
 		return deposit, fmt.Errorf("deposit for %s: %w", pubkey, err)
 	}
@@ -81,7 +81,7 @@ func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, curso
 
 // DepositPage returns one page of this pool's deposits. See [Client.DepositPage].
 func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
-	page, err := get[wire.DepositPage](ctx, p.c, p.listCall(pathDeposits, "state", string(state), "cursor", cursor))
+	page, err := doAs[wire.DepositPage](ctx, p.c, p.listCall(pathDeposits, "state", string(state), "cursor", cursor))
 	if err != nil {
 		return page, fmt.Errorf("deposits: %w", err)
 	}

@@ -12,7 +12,7 @@ import (
 // Pause stops the remote signer from signing for the request's targets. It cannot stop pods that sign locally with their own
 // keystores. The answer says how many keys such pods have.
 func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pauses, error) {
-	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
+	answer, err := doAs[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
 	if err != nil {
 		return answer, fmt.Errorf("pause signing: %w", err)
 	}
@@ -22,7 +22,7 @@ func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pau
 // Resume ends the signing pauses that were set for the request's targets, and returns the pauses that remain. Pauses with a
 // wider or narrower scope stay in force. For example, resuming a pool does not end the pause of one of its keys.
 func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.Pauses, error) {
-	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
+	answer, err := doAs[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
 	if err != nil {
 		return answer, fmt.Errorf("resume signing: %w", err)
 	}
@@ -31,7 +31,7 @@ func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.P
 
 // Pauses lists the signing pauses, beginning with the one that has the widest scope.
 func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
-	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodGet, path: "/v1/signing/pauses"})
+	answer, err := doAs[wire.Pauses](ctx, c, call{method: http.MethodGet, path: "/v1/signing/pauses"})
 	if err != nil {
 		return answer, fmt.Errorf("list pauses: %w", err)
 	}

@@ -32,7 +32,7 @@ func (c *Client) Pool(name string) Pool { return Pool{c, name} }
 
 // Pools returns the pools that the caller may see: [DefaultPool], then the others by name.
 func (c *Client) Pools(ctx context.Context) ([]wire.Pool, error) {
-	list, err := get[wire.PoolList](ctx, c, call{method: http.MethodGet, path: pathPools, limit: maxList})
+	list, err := doAs[wire.PoolList](ctx, c, call{method: http.MethodGet, path: pathPools, limit: maxList})
 	if err != nil {
 		return nil, fmt.Errorf("pools: %w", err)
 	}
@@ -75,7 +75,7 @@ func (p Pool) MoveKeys(ctx context.Context, pubkeys []string) error {
 
 // CheckMove returns what [Pool.MoveKeys] would do, and changes nothing.
 func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects, error) {
-	effects, err := get[wire.MoveEffects](ctx, p.c, call{
+	effects, err := doAs[wire.MoveEffects](ctx, p.c, call{
 		method: http.MethodPost, path: pathKeys + "/move", query: url.Values{"dryRun": {"true"}},
 		json: wire.KeyMove{Pool: p.name, Pubkeys: pubkeys},
 	})

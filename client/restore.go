@@ -14,7 +14,7 @@ const pathRestore = "/v1/restore"
 // Restore describes the cluster's last restore from a backup, and what is still needed before that restore can be confirmed.
 // The restore's number is 0 if the cluster was never restored.
 func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
-	r, err := get[wire.Restore](ctx, c, call{method: http.MethodGet, path: pathRestore})
+	r, err := doAs[wire.Restore](ctx, c, call{method: http.MethodGet, path: pathRestore})
 	if err != nil {
 		return r, fmt.Errorf("restore: %w", err)
 	}
@@ -40,7 +40,7 @@ func (c *Client) ConfirmRestoreWith(ctx context.Context, confirmation wire.Resto
 
 // ConfirmToken reactivates an access token that a restore suspended.
 func (c *Client) ConfirmToken(ctx context.Context, id string) (wire.Token, error) {
-	t, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: pathTokens + "/" + url.PathEscape(id) + "/confirm"})
+	t, err := doAs[wire.Token](ctx, c, call{method: http.MethodPost, path: pathTokens + "/" + url.PathEscape(id) + "/confirm"})
 	if err != nil {
 		return t, fmt.Errorf("confirm token %s: %w", id, err)
 	}

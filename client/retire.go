@@ -19,7 +19,7 @@ const TypeOnlyCopy = "only-copy"
 // RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy means that the key can be
 // retired only with force.
 func (c *Client) RetireKey(ctx context.Context, pubkey validator.PublicKey, reason string, force bool) (wire.Key, error) {
-	key, err := get[wire.Key](ctx, c,
+	key, err := doAs[wire.Key](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/retire", json: wire.Retirement{Reason: reason, Force: force}})
 	if err != nil {
 		return key, fmt.Errorf("retire key %s: %w", pubkey, err)

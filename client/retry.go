@@ -105,6 +105,16 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	}
 }
 
+// doAs is [Client.do] for a call whose answer is a T.
+func doAs[T any](ctx context.Context, c *Client, q call) (T, error) {
+	r, err := c.do(ctx, q)
+	if err != nil {
+		var none T
+		return none, err
+	}
+	return decode[T](r)
+}
+
 // earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the others would hide its cause.
 func (t *callState) earlierRefusals() (list []error) {
 	for _, f := range t.refusals {

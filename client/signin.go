@@ -38,7 +38,7 @@ type SignIn struct {
 
 // BeginSignIn prepares a sign-in for a program that listens on a port of 127.0.0.1. It needs no credentials.
 func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) {
-	page, err := get[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
+	page, err := doAs[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
 	if IsType(err, TypeNotFound) {
 		return nil, fmt.Errorf("the server offers no sign-in with a company account, which needs version 0.6.0 and OIDC: %w", err)
 	}
@@ -87,7 +87,7 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 		}
 	}
 	code := wire.SignInCode{Code: query.Get("code"), Verifier: string(s.verifier)}
-	session, err := get[wire.SessionToken](ctx, s.client, call{method: http.MethodPost, path: commandLinePath, json: code})
+	session, err := doAs[wire.SessionToken](ctx, s.client, call{method: http.MethodPost, path: commandLinePath, json: code})
 	if err != nil {
 		return "", fmt.Errorf("finish the sign-in: %w", err)
 	}
@@ -101,7 +101,7 @@ func hasOrigin(address string, of *url.URL) bool {
 
 // OwnClouds returns the logical clouds that name the person whose session the client has.
 func (c *Client) OwnClouds(ctx context.Context) (wire.OwnClouds, error) {
-	own, err := get[wire.OwnClouds](ctx, c, call{method: http.MethodGet, path: "/v1/session/clouds"})
+	own, err := doAs[wire.OwnClouds](ctx, c, call{method: http.MethodGet, path: "/v1/session/clouds"})
 	if err != nil {
 		return own, fmt.Errorf("list your clouds: %w", err)
 	}

@@ -83,7 +83,7 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 		to.Projects = nil
 		to.Cloud = ""
 	}
-	made, err := get[wire.Token](ctx, c, call{method: http.MethodPost, path: path, json: wire.NewToken{
+	made, err := doAs[wire.Token](ctx, c, call{method: http.MethodPost, path: path, json: wire.NewToken{
 		Name: to.Name, Role: to.Role, Namespaces: to.Namespaces, Projects: to.Projects, Cloud: to.Cloud, User: to.User,
 		Pod: to.Pod, MaxKeys: to.MaxKeys, Pools: to.Pools, Expires: to.Expires, Sha256: hex.EncodeToString(hash[:]),
 	}})
@@ -110,7 +110,7 @@ func (c *Client) CloudTokens(ctx context.Context, project, cloud string) ([]wire
 }
 
 func (c *Client) tokens(ctx context.Context, path string) ([]wire.Token, error) {
-	list, err := get[wire.TokenList](ctx, c, call{method: http.MethodGet, path: path, limit: maxList})
+	list, err := doAs[wire.TokenList](ctx, c, call{method: http.MethodGet, path: path, limit: maxList})
 	if err != nil {
 		return nil, fmt.Errorf("tokens: %w", err)
 	}
@@ -121,7 +121,7 @@ func (c *Client) tokens(ctx context.Context, path string) ([]wire.Token, error) 
 // expired token becomes valid again, and a token that is already valid until then stays unchanged, so repeating the call is
 // safe. A Problem of type not-found means that one of the tokens does not exist, and that none was changed.
 func (c *Client) ExtendTokens(ctx context.Context, ids []string, expires time.Time) ([]wire.Token, error) {
-	list, err := get[wire.TokenList](ctx, c, call{
+	list, err := doAs[wire.TokenList](ctx, c, call{
 		method: http.MethodPost, path: pathTokens + "/extend", limit: maxList,
 		json: wire.TokenExtension{IDs: ids, Expires: expires, NeverExpires: expires.IsZero()},
 	})
