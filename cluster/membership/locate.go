@@ -45,7 +45,7 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	if m.ID == p.node.ID() {
 		claimed = p.address
 	}
-	problem := ""
+	var obstacle error
 	for _, address := range slices.Compact([]string{listed, claimed, m.Stored}) {
 		if address == "" || address == m.Address {
 			continue
@@ -55,42 +55,54 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 			continue
 		}
 		var moved bool
-		moved, problem = p.hasMoved(ctx, m, address, id, address == listed)
+		moved, obstacle = p.hasMoved(ctx, m, address, id, address == listed)
 		if moved {
 			p.log.Info("member found at new address", "node", m.ID, "old", m.Address, "new", address)
 			p.node.UseAddress(m, address)
 			break
 		}
 	}
-	if problem != "" && v != nil {
+	if obstacle != nil && v != nil {
 		p.claimed.LoadOrStore(m.ID, v)
 	}
-	if was, _ := p.unmoved.Swap(m.ID, problem); problem != "" && problem != was && ctx.Err() == nil {
-		p.log.Warn("new address of member not used", "reason", problem)
+	was := p.obstacleOf(m)
+	p.unmoved.Store(m.ID, obstacle)
+	if obstacle == nil || ctx.Err() != nil {
+		return
+	}
+	if was == nil || was.Error() != obstacle.Error() {
+		p.log.Warn("new address of member not used", "reason", obstacle)
 	}
 }
 
+// obstacleOf returns why this node does not use the member's new address, or nil.
+func (p *peers) obstacleOf(m node.Member) error {
+	v, _ := p.unmoved.Load(m.ID)
+	obstacle, _ := v.(error)
+	return obstacle
+}
+
 // hasMoved decides whether member m has moved to address. found is the identity that the member returned at that address.
-// named is true if an operator has specified the address.
+// named is true if an operator has specified the address. An error says why the move is not safe.
 //
 // The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster beside
 // the original one. There is an exception if both addresses lead to the same process. The move is then accepted if named is
 // true and the process advertises the new address.
-func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
+func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (bool, error) {
 	old, err := p.identity(ctx, m.Address)
 	switch {
 	case ctx.Err() != nil:
-		return false, "the check of " + m.Address + " was interrupted"
+		return false, fmt.Errorf("the check of %s was interrupted", m.Address)
 	case errors.Is(err, link.ErrVacant), err == nil && old.ID != m.ID:
 	case err != nil:
-		return false, fmt.Sprintf("%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
+		return false, fmt.Errorf("%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
 			m.ID, address, m.Address)
 	case old.Raft != found.Raft:
-		return false, fmt.Sprintf("%s runs twice, at %s and at %s: stop the copy and delete its data folder", m.ID, m.Address, address)
+		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and delete its data folder", m.ID, m.Address, address)
 	case !named || found.Raft != address:
-		return false, ""
+		return false, nil
 	}
-	return true, ""
+	return true, nil
 }
 
 // noteClaim remembers the new address in a member's join request as a hint for locate. The sender's certificate must also be
@@ -106,9 +118,8 @@ func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
 // this node has moved, and why this node does not use another member's new address.
 func (p *peers) moveNotes(config node.Configuration) (list []string) {
 	for _, m := range config.Members {
-		v, _ := p.unmoved.Load(m.ID)
-		if problem, _ := v.(string); problem != "" {
-			list = append(list, problem)
+		if obstacle := p.obstacleOf(m); obstacle != nil {
+			list = append(list, obstacle.Error())
 		} else if m.ID == p.node.ID() && m.Stored != "" {
 			list = append(list, fmt.Sprintf("this node has moved from %s to %s: start all nodes with the new addresses in --peers, "+
 				"or, while the others have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
@@ -142,8 +153,8 @@ func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, ad
 		return node.MembershipErrorf(node.CannotJoin, "%s is a member at %s, and does not advertise %s: check its --advertise-raft",
 			m.ID, m.Address, address)
 	}
-	if moved, problem := c.peers.hasMoved(ctx, m, address, found, true); !moved {
-		return node.MembershipErrorf(node.CannotJoin, "%s", problem)
+	if moved, err := c.peers.hasMoved(ctx, m, address, found, true); !moved {
+		return node.MembershipErrorf(node.CannotJoin, "%v", err)
 	}
 	record := &fsmpb.Member{NodeId: m.ID, Name: m.Name()}
 	proto.Merge(record, c.peers.node.View().Member(m.ID))

@@ -82,7 +82,7 @@ type peers struct {
 
 	// claimed maps a member's ID to the new address that the member gave in a join request.
 	claimed sync.Map
-	// unmoved maps a member's ID to the reason why its new address is not used.
+	// unmoved maps a member's ID to an error that says why its new address is not used.
 	unmoved sync.Map
 
 	mu sync.Mutex
