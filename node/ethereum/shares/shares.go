@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,8 @@ type Config struct {
 	// AwaitTurn waits until more urgent work leaves a processor for choosing a pod's keys. After a success, the caller calls
 	// leave. If it is nil, nothing waits.
 	AwaitTurn func(ctx context.Context, pod *fsmpb.Pod) (leave func(), err error)
+	// Logger may be nil.
+	Logger *slog.Logger
 }
 
 // Shares is one node's view of which keys are assigned to which pods, for all shared pools. A nil *Shares assigns no keys.
@@ -62,6 +65,7 @@ func New(cfg Config) *Shares {
 	if cfg.AwaitTurn == nil {
 		cfg.AwaitTurn = func(context.Context, *fsmpb.Pod) (func(), error) { return func() {}, nil }
 	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	slot := time.Duration(cfg.SecondsPerSlot) * time.Second
 	epoch := slot * time.Duration(cfg.SlotsPerEpoch)
 	return &Shares{

@@ -3,6 +3,7 @@ package shares
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -41,6 +42,8 @@ type tracker struct {
 	session Session
 	silence time.Duration
 	began   time.Time
+	// failing is true if a command of the last check failed. Only check uses it.
+	failing bool
 
 	// counting guards coverage. It is locked before mu.
 	counting sync.Mutex
@@ -122,15 +125,23 @@ func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
 // recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group fields.
 func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel }
 
-// check applies the timeouts of pods and commits the resulting changes. A command that fails is repeated by the next check.
+// check applies the timeouts of pods and commits the resulting changes. A command that fails is repeated by the next check, so
+// only the first failure of a series is logged.
 func (t *tracker) check(ctx context.Context) {
 	view := t.session.View()
+	var failure error
 	for _, m := range t.advance(view) {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = t.set(ctx, view, m, nil)
+		if err := t.set(ctx, view, m, nil); err != nil {
+			failure = fmt.Errorf("pod %s/%s: %w", m.GetPod().GetNamespace(), m.GetPod().GetName(), err)
+		}
 	}
+	if failure != nil && !t.failing && ctx.Err() == nil {
+		t.cfg.Logger.WarnContext(ctx, "state of pod not stored: retrying", "reason", failure)
+	}
+	t.failing = failure != nil
 }
 
 // advance returns updated records for the pods that have become silent or must be removed. After the end of an epoch, it also

@@ -1,7 +1,11 @@
 package shares
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +36,27 @@ func TestScalingMissesNoDuty(t *testing.T) {
 			require.Zero(t, w.missed)
 		}
 	}
+}
+
+type failingSession struct{ Session }
+
+func (failingSession) Propose(context.Context, *fsmpb.Command) (any, error) {
+	return nil, errors.New("disk full")
+}
+
+func TestFailedCommandIsLoggedOnceAndRepeated(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2)
+	var log strings.Builder
+	w.shares.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	working := w.tracker.session
+	w.tracker.session = failingSession{working}
+	w.pods[0].dead = true
+	w.run(1)
+	require.Equal(t, 1, strings.Count(log.String(), "pod ns/pod-0: disk full"), log.String())
+	w.tracker.session = working
+	w.run(1)
+	require.Equal(t, "silent", w.stateOf(w.pods[0]))
 }
 
 func TestDeadPodLosesItsShare(t *testing.T) {

@@ -91,7 +91,7 @@ func New(cfg Config) (*Signer, error) {
 	s.clock = cfg.Node.WallClock()
 	s.shares = shares.New(shares.Config{
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
-		Now: s.clock.Now, AwaitTurn: s.awaitReportTurn,
+		Now: s.clock.Now, AwaitTurn: s.awaitReportTurn, Logger: s.log,
 	})
 	s.repeats = newRepeats(cfg.Chain)
 	s.proposals.log.Since = time.Now()
