@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/tyler-smith/go-bip39"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/keystore"
@@ -65,12 +64,12 @@ func (r *secretSearch) writeSecret(file, name, text string) string {
 func (r *secretSearch) initSeedFromMnemonic() {
 	t := r.t
 	t.Helper()
-	words, err := bip39.NewMnemonic(decodeHex(t, randomHex()))
+	words, err := validator.NewMnemonic([32]byte(decodeHex(t, randomHex())))
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(r.MnemonicFile(), []byte(words+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(r.MnemonicFile(), []byte(words.Reveal()+"\n"), 0o600))
 	passphrase := r.writeSecret("bip39", "passphrase of the words", randomHex())
 	r.writeSecret("keystore-password", "password of keystores", randomHex())
-	seed := bip39.NewSeed(words, passphrase)
+	seed := words.Seed(passphrase).Bytes()
 	r.add(secretBytes("seed in use", seed))
 	r.mustRun("init", "--mnemonic-file", r.MnemonicFile(), "--mnemonic-passphrase-file", r.Path("bip39"), "--yes")
 	require.NoError(t, r.InitSeed(t.Context()))

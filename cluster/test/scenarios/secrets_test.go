@@ -5,17 +5,19 @@ package scenarios
 import (
 	"encoding/hex"
 	"fmt"
+	"math/big"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/accounts/keystore"
 	"github.com/ethereum/go-ethereum/crypto"
 	"github.com/stretchr/testify/require"
-	"github.com/tyler-smith/go-bip39"
 
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
@@ -26,16 +28,32 @@ func readText(t *testing.T, path string) string {
 	return strings.TrimSpace(string(raw))
 }
 
+// entropyOf decodes 24 English words. Each has 11 bits, and the last byte is a checksum.
+func entropyOf(t *testing.T, words string) []byte {
+	t.Helper()
+	list := strings.Fields(readText(t, "../../../node/ethereum/validator/mnemonic/wordlists/english.txt"))
+	bits := new(big.Int)
+	for word := range strings.FieldsSeq(words) {
+		bits.Lsh(bits, 11)
+		bits.Add(bits, big.NewInt(int64(slices.Index(list, word))))
+	}
+	entropy := bits.FillBytes(make([]byte, 33))[:32]
+	encoded, err := validator.NewMnemonic([32]byte(entropy))
+	require.NoError(t, err)
+	require.Equal(t, words, encoded.Reveal())
+	return entropy
+}
+
 // secretsOf returns the secrets in a launcher's folder, without validator keys.
 func secretsOf(t *testing.T, dir string) []secret {
 	t.Helper()
 	words := readText(t, filepath.Join(dir, "mnemonic"))
-	entropy, err := bip39.EntropyFromMnemonic(words)
+	parsed, err := validator.ParseMnemonic(words)
 	require.NoError(t, err)
 	list := []secret{
 		secretText("mnemonic", words),
-		secretBytes("entropy of the mnemonic", entropy),
-		secretBytes("seed", bip39.NewSeed(words, "")),
+		secretBytes("entropy of the mnemonic", entropyOf(t, words)),
+		secretBytes("seed", parsed.Seed("").Bytes()),
 	}
 	fields := strings.Fields(words)
 	require.Len(t, fields, 24)
