@@ -28,7 +28,6 @@ require (
 	github.com/spf13/pflag v1.1.0
 	github.com/stretchr/testify v1.12.1
 	github.com/supranational/blst v0.3.17
-	github.com/tyler-smith/go-bip39 v1.1.0
 	go.etcd.io/bbolt v1.5.1
 	go.etcd.io/etcd/api/v3 v3.5.21
 	go.opentelemetry.io/otel v1.48.0

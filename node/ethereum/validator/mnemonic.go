@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tyler-smith/go-bip39"
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator/mnemonic"
@@ -25,12 +24,9 @@ type Mnemonic struct {
 	words Hidden[string] // words are in lower case and NFKD, separated by single spaces.
 }
 
-// NewMnemonic returns the mnemonic of 24 words for 256 bits of entropy.
+// NewMnemonic returns the mnemonic of 24 words for 256 bits of entropy. The error is always nil.
 func NewMnemonic(entropy [32]byte) (Mnemonic, error) {
-	words, err := bip39.NewMnemonic(entropy[:])
-	if err != nil {
-		return Mnemonic{}, fmt.Errorf("create mnemonic: %w", err)
-	}
+	words := mnemonic.Encode(entropy)
 	return Mnemonic{words: Hide(&words)}, nil
 }
 

@@ -44,11 +44,21 @@ func TestMnemonicVectors(t *testing.T) {
 	}
 }
 
+// These are vectors of BIP-39, from Trezor's reference implementation.
 func TestNewMnemonic(t *testing.T) {
 	t.Parallel()
-	mnemonic, err := NewMnemonic([32]byte{})
-	require.NoError(t, err)
-	require.Equal(t, strings.Repeat("abandon ", 23)+"art", mnemonic.Reveal())
+	for text, words := range map[string]string{
+		strings.Repeat("00", 32): strings.Repeat("abandon ", 23) + "art",
+		strings.Repeat("ff", 32): strings.Repeat("zoo ", 23) + "vote",
+		"f585c11aec520db57dd353c69554b21a89b20fb0650966fa0a9d6f74fd989d8f": "void come effort suffer camp survey warrior heavy " +
+			"shoot primary clutch crush open amazing screen patrol group space point ten exist slush involve unfold",
+	} {
+		entropy, err := hex.DecodeString(text)
+		require.NoError(t, err)
+		mnemonic, err := NewMnemonic([32]byte(entropy))
+		require.NoError(t, err)
+		require.Equal(t, words, mnemonic.Reveal())
+	}
 }
 
 func TestMnemonicIsNormalized(t *testing.T) {

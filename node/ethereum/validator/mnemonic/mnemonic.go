@@ -1,4 +1,4 @@
-// Package mnemonic reads BIP-39 mnemonics as people write them down.
+// Package mnemonic creates BIP-39 mnemonics, and reads them as people write them down.
 //
 // The seed is derived from the text of the words, so misreading a word would silently produce different keys. Therefore a
 // text is accepted only if it is unambiguous, and typing errors are reported but never corrected.

@@ -2,21 +2,18 @@ package mnemonic
 
 import (
 	"crypto/sha256"
-	_ "embed" // portuguese.txt
+	"embed"
 	"slices"
 	"strings"
 	"sync"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/tyler-smith/go-bip39/wordlists"
 	"golang.org/x/text/unicode/norm"
 )
 
-// portuguese is the one list of BIP-39 that go-bip39 lacks.
-//
-//go:embed portuguese.txt
-var portuguese string
+//go:embed wordlists/*.txt
+var listFiles embed.FS
 
 const (
 	wordBits = 11
@@ -33,22 +30,29 @@ type wordlist struct {
 	byStart  map[string]int // byStart maps the abbreviation of a folded word to its index.
 }
 
+var englishList = sync.OnceValue(func() *wordlist { return newWordlist("English", "english.txt") })
+
 var lists = sync.OnceValue(func() []*wordlist {
 	return []*wordlist{
-		newWordlist("English", wordlists.English),
-		newWordlist("Spanish", wordlists.Spanish),
-		newWordlist("French", wordlists.French),
-		newWordlist("Italian", wordlists.Italian),
-		newWordlist("Portuguese", strings.Fields(portuguese)),
-		newWordlist("Czech", wordlists.Czech),
-		newWordlist("Japanese", wordlists.Japanese),
-		newWordlist("Korean", wordlists.Korean),
-		newWordlist("simplified Chinese", wordlists.ChineseSimplified),
-		newWordlist("traditional Chinese", wordlists.ChineseTraditional),
+		englishList(),
+		newWordlist("Spanish", "spanish.txt"),
+		newWordlist("French", "french.txt"),
+		newWordlist("Italian", "italian.txt"),
+		newWordlist("Portuguese", "portuguese.txt"),
+		newWordlist("Czech", "czech.txt"),
+		newWordlist("Japanese", "japanese.txt"),
+		newWordlist("Korean", "korean.txt"),
+		newWordlist("simplified Chinese", "chinese_simplified.txt"),
+		newWordlist("traditional Chinese", "chinese_traditional.txt"),
 	}
 })
 
-func newWordlist(language string, words []string) *wordlist {
+func newWordlist(language, file string) *wordlist {
+	text, err := listFiles.ReadFile("wordlists/" + file)
+	if err != nil {
+		panic(err) // The files are part of the program.
+	}
+	words := strings.Fields(string(text))
 	l := &wordlist{language: language, words: words, folded: make([]string, len(words)), byStart: make(map[string]int, len(words))}
 	for i, word := range words {
 		l.folded[i] = fold(word)
@@ -120,8 +124,7 @@ func splitUnspaced(text string) (words []string) {
 
 func validCount(words int) bool { return words >= minWords && words <= maxWords && words%3 == 0 }
 
-// valid reports whether the indexes are a mnemonic with the right checksum. It does not use go-bip39, which can check only
-// against one global word list.
+// valid reports whether the indexes are a mnemonic with the right checksum.
 func valid(indexes []int) bool {
 	if !validCount(len(indexes)) || slices.Contains(indexes, unknown) {
 		return false
