@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,26 +29,47 @@ var (
 
 func TestRestoresInAnyHistory(t *testing.T) {
 	t.Parallel()
-	playRareHistories(t)
-	reached := map[string]int{}
-	for i := range *worldHistories {
-		seed := *firstHistory + i
-		steps := incident(seed)
-		w := play(t, FeatureLevel, seed, steps)
-		if w.fault != nil {
-			t.Fatal(shortest(t, FeatureLevel, seed, steps, w.fault.harm))
-		}
-		for event := range w.reached {
-			reached[event]++
-		}
-	}
-	t.Log("histories with each event after a restore:", reached)
 	if *worldHistories == 1 {
+		playIncidents(t)
 		return // A single history is played to repeat a failure, and cannot have every event.
 	}
+	playRareHistories(t)
+	reached := playIncidents(t)
+	t.Log("histories with each event after a restore:", reached)
 	for _, event := range []string{"keystore", "remote signature", "shared signature", "export", "import", "deposit", "replacement"} {
 		require.NotZero(t, reached[event], "a cluster that refuses everything would pass: no history has a %s after a restore", event)
 	}
+}
+
+// playIncidents plays the histories that the flags select, on all processors. It counts the histories that reach each event.
+func playIncidents(t *testing.T) map[string]int {
+	t.Helper()
+	reached := map[string]int{}
+	var counting sync.Mutex
+	var begun atomic.Uint64
+	var players sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		players.Go(func() {
+			for n := begun.Add(1); n <= *worldHistories && !t.Failed(); n = begun.Add(1) {
+				seed := *firstHistory + n - 1
+				steps := incident(seed)
+				w := play(t, FeatureLevel, seed, steps)
+				if w.fault != nil {
+					t.Error(shortest(t, FeatureLevel, seed, steps, w.fault.harm))
+				}
+				counting.Lock()
+				for event := range w.reached {
+					reached[event]++
+				}
+				counting.Unlock()
+			}
+		})
+	}
+	players.Wait()
+	if t.Failed() {
+		t.FailNow()
+	}
+	return reached
 }
 
 // rareHistories are those that random ones reach too rarely.
@@ -110,19 +134,39 @@ func TestModelFindsTheFaultsOfLevel9(t *testing.T) {
 	requireHarms(t, RevocationLevel, podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
 }
 
+// harmfulSeeds has, for each old level, histories that end in its harms. It only saves time: if they miss a harm, the test searches,
+// and logs the new list.
+var harmfulSeeds = map[uint32][]uint64{
+	SafeguardLevel:  {12, 22, 34, 45, 50, 51, 61, 70, 101, 1528, 2620},
+	GateLevel:       {0, 32, 45, 109, 278},
+	HoldLevel:       {4, 14, 16, 21, 35, 53, 107, 191, 218, 221, 291, 405, 537, 915},
+	RevocationLevel: {32, 197, 268, 1025},
+}
+
 func requireHarms(t *testing.T, level uint32, missing ...harm) {
 	t.Helper()
-	for seed := uint64(0); seed < 4000 && len(missing) > 0; seed++ {
-		steps := incident(seed)
-		if level == HoldLevel && !slices.Contains(missing, canceledPaid) && steps[0].name != "grant-all" {
-			continue // This saves time: the other harms of that level need something to take back.
+	seeds := slices.Clone(harmfulSeeds[level])
+	for seed := range uint64(4000) {
+		seeds = append(seeds, seed)
+	}
+	var harmful []uint64
+	for _, seed := range seeds {
+		if len(missing) == 0 {
+			break
 		}
+		steps := incident(seed)
 		if f := play(t, level, seed, steps).fault; f != nil && slices.Contains(missing, f.harm) {
 			missing = slices.DeleteFunc(missing, func(h harm) bool { return h == f.harm })
-			t.Log(shortest(t, level, seed, steps, f.harm))
+			harmful = append(harmful, seed)
+			if testing.Verbose() {
+				t.Log(shortest(t, level, seed, steps, f.harm))
+			}
 		}
 	}
 	require.Empty(t, missing)
+	if !slices.Equal(harmful, harmfulSeeds[level]) {
+		t.Logf("to save the search, set harmfulSeeds of level %d to %d", level, harmful)
+	}
 }
 
 type harm string
