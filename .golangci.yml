@@ -47,6 +47,7 @@ linters:
         below-the-member:
           list-mode: lax
           files: ["${config-path}/node/internal/**.go"]
+          allow: [github.com/keysteward/keysteward/fsm/fsmtest/brokenbuild]
           deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "Raft's adaptations and the data folder do not know the state machine"}]
         beacon-client:
           list-mode: lax

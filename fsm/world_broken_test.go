@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmtest/brokenbuild"
 )
 
 // brokenRule switches off one rule of restores, by replacing a text in a source file.
@@ -69,26 +69,17 @@ var secondGuards = map[string]brokenRule{
 	"bans carry over": {"restore_sides.go", `"no_keystores pause_on_slashing"`, `"pause_on_slashing"`},
 }
 
-func editsWithout(rule string) []brokenRule {
-	if second, ok := secondGuards[rule]; ok {
-		return []brokenRule{brokenRules[rule], second}
+func brokenBuilds() brokenbuild.Set {
+	set := brokenbuild.Set{}
+	for _, guards := range []map[string]brokenRule{brokenRules, secondGuards} {
+		for rule, b := range guards {
+			set[rule] = append(set[rule], brokenbuild.Replace(b.file, b.from, b.to))
+		}
 	}
-	return []brokenRule{brokenRules[rule]}
-}
-
-func (b brokenRule) source(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile(b.file)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(text), b.from), "%q in %s", b.from, b.file)
-	return strings.Replace(string(text), b.from, b.to, 1)
+	return set
 }
 
 func TestBrokenRulesFitTheSources(t *testing.T) {
 	t.Parallel()
-	for rule := range brokenRules {
-		for _, edit := range editsWithout(rule) {
-			edit.source(t)
-		}
-	}
+	require.NoError(t, brokenBuilds().Check())
 }

@@ -3,43 +3,39 @@
 package fsm
 
 import (
-	"encoding/json"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
+// failingSeeds has a history that fails without each rule, unless one of rareHistories does. It only saves time: if a seed is missing
+// or no longer fails, the test searches, and logs the one that it finds.
+var failingSeeds = map[string]int{}
+
 func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
 	t.Parallel()
-	for name := range brokenRules {
-		t.Run(name, func(t *testing.T) {
+	const model = "-test.run=^TestRestoresInAnyHistory$"
+	tests := brokenBuilds().CompileTests(t)
+	tests.RequireIntactPasses(t, model)
+	for rule := range brokenRules {
+		t.Run(rule, func(t *testing.T) {
 			t.Parallel()
-			out, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlayWithout(t, name),
-				"-run", "^TestRestoresInAnyHistory$", ".", "-histories", "20000").CombinedOutput()
-			found := regexp.MustCompile(`history \d+: .*`).FindString(string(out))
-			require.NotEmpty(t, found, "%s", out)
+			failure := ""
+			if seed, recorded := failingSeeds[rule]; recorded {
+				args := []string{model, "-histories=1", "-first-history=" + strconv.Itoa(seed)}
+				tests.RequireIntactPasses(t, args...)
+				failure = tests.Run(t, rule, args...)
+			}
+			if failure == "" {
+				t.Log("no recorded seed fails: searching")
+				failure = tests.Run(t, rule, model, "-histories=20000")
+			}
+			found := regexp.MustCompile(`(rare )?history \d+: .*`).FindString(failure)
+			require.NotEmpty(t, found, "no history fails without the rule\n%s", failure)
 			require.NotContains(t, found, inconsistent, "the model must see harm in the world")
 			t.Log(found)
 		})
 	}
-}
-
-// overlayWithout returns a file for the go command's -overlay that switches the rule off.
-func overlayWithout(t *testing.T, rule string) string {
-	t.Helper()
-	dir := t.TempDir()
-	replaced := map[string]string{}
-	for _, edit := range editsWithout(rule) {
-		replaced[edit.file] = filepath.Join(dir, edit.file)
-		require.NoError(t, os.WriteFile(replaced[edit.file], []byte(edit.source(t)), 0o600))
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replaced})
-	require.NoError(t, err)
-	path := filepath.Join(dir, "overlay.json")
-	require.NoError(t, os.WriteFile(path, overlay, 0o600))
-	return path
 }

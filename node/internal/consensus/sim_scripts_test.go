@@ -3,13 +3,12 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/fsm/fsmtest/brokenbuild"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -316,7 +315,6 @@ func TestElectionScripts(t *testing.T) {
 	for name, s := range scripts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s.without.source(t)
 			h := history{size: s.size, steps: []step{{s.before, calmLength}}, want: s.want}
 			for _, fault := range s.faults {
 				h.steps = append(h.steps, step{fault, 3 * time.Second})
@@ -347,12 +345,17 @@ func TestElectionsAfterSeveralLostMachinesCostTheSame(t *testing.T) {
 	}
 }
 
-func (e edit) source(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile(e.file)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(text), e.from), "%q in %s", e.from, e.file)
-	return strings.Replace(string(text), e.from, e.to, 1)
+func brokenBuilds() brokenbuild.Set {
+	set := brokenbuild.Set{}
+	for name, s := range scripts {
+		set[name] = []brokenbuild.Edit{brokenbuild.Replace(s.without.file, s.without.from, s.without.to)}
+	}
+	return set
+}
+
+func TestBrokenRulesFitTheSources(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, brokenBuilds().Check())
 }
 
 // Whether two pre-votes cross depends on the library's random timeouts, so the history is repeated.
