@@ -129,8 +129,10 @@ type dutyVerdict struct {
 	doubts []string
 }
 
-// judge must be called after all clients and faults have ended.
+// judge returns a verdict that is certain only after all clients and faults have ended.
 func (r *dutyRecord) judge() dutyVerdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	v := dutyVerdict{asked: len(r.duties), violations: r.falseAlarms()}
 	slices.SortFunc(r.duties, func(a, b askedDuty) int { return a.began.Compare(b.began) })
 	for _, d := range r.duties {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -49,6 +50,7 @@ type program struct {
 	seed             uint64
 	only             string
 	phase            string // empty for all
+	until            *regexp.Regexp
 	gap              time.Duration
 	think            time.Duration
 	keep             string
@@ -73,6 +75,10 @@ func parse(args []string) (program, error) {
 	f.StringVar(&p.only, "only", "", "comma-separated kinds of faults (default: all): "+strings.Join(kindNames(), ","))
 	f.StringVar(&p.phase, "phase", "",
 		"run only this phase: faults, duties or restores (default: the first two for half of --duration each, then restores for a sixth)")
+	f.Func("until", "pattern of violations: once a quick check finds one, end the phase without the full audit", func(s string) (err error) {
+		p.until, err = regexp.Compile(s)
+		return err
+	})
 	f.DurationVar(&p.gap, "gap", 2*time.Second, "mean time between faults")
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
 	f.StringVar(&p.kubernetes, "kubernetes", "",

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/await"
@@ -150,6 +151,9 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	took := time.Since(began)
 	fmt.Fprintf(out, "chaos: the machine stalled for %d%% of the time\n", s.referee.machine.stalledPercent(took))
 	w.stop()
+	if sought := w.sought(ctx); len(sought) > 0 {
+		return sought, nil
+	}
 	early, needless := s.earlyElections()
 	fmt.Fprintf(out, "chaos: %d elections began without a timeout\n", early)
 	found := slices.Concat(late, needless, t.violations(), k.violations())
@@ -176,18 +180,21 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	defer k.start(ctx)()
 	faultTime, cancelFaults := context.WithCancel(ctx)
 	defer cancelFaults()
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		w.awaitSought(faultTime)
+		cancelFaults()
+	})
+	watching.Go(func() {
 		for sleep.For(faultTime, glanceTime) == nil {
 			if len(w.signing.Found()) > 0 || len(w.validators.received.Slashable()) > 0 || k.detectedBug() {
 				cancelFaults() // further faults would show nothing new
 			}
 		}
-	}()
+	})
 	t.execute(faultTime, plan)
 	cancelFaults()
-	<-watched
+	watching.Wait()
 	t.log("all faults healed")
 	if k.detectedBug() {
 		return nil // reported by supervisor.violations

@@ -207,8 +207,13 @@ func (c *validatorClient) sign(ctx context.Context, node int, key string, messag
 
 // violations checks all signatures. Signing has the times at which pods had their keys.
 func (v *validators) violations(signing *history.Signing, now time.Duration) []string {
+	return append(v.forbidden(signing, now), summary(v.received.Invalid())...)
+}
+
+// forbidden returns the signatures that should have been refused. It verifies none, so it is quick.
+func (v *validators) forbidden(signing *history.Signing, now time.Duration) []string {
 	foreign := v.received.Foreign(func(key string) []history.Period { return signing.Periods(key, now) })
-	return slices.Concat(summary(v.received.Slashable()), summary(foreign), summary(v.received.Invalid()))
+	return slices.Concat(summary(v.received.Slashable()), summary(foreign))
 }
 
 // figures returns counts, and the longest times without a new signature in which a leader was killed.

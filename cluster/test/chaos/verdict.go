@@ -107,7 +107,7 @@ func (r *referee) unjudged(failure error) error {
 	return fmt.Errorf("%w:\n    %s", errDoubts, strings.Join(r.doubts, "\n    "))
 }
 
-// conclude prints the verdict. The violations come last, because scripts/test/chaos-broken reads from their heading to the end.
+// conclude prints the verdict. The violations come last, because the command in ./broken reads from their heading to the end.
 func (p program) conclude(out io.Writer, violations []string, unjudged error) error {
 	if unjudged != nil {
 		fmt.Fprintf(out, "chaos: SEED=%d: COULD NOT JUDGE: %v\n", p.seed, unjudged)
