@@ -12,7 +12,45 @@ import (
 
 // failingSeeds has a history that fails without each rule, unless one of rareHistories does. It only saves time: if a seed is missing
 // or no longer fails, the test searches, and logs the one that it finds.
-var failingSeeds = map[string]int{}
+var failingSeeds = map[string]int{
+	"a later import counts":       61,
+	"absent keys are blocked":     120,
+	"canceled deposits retire":    14,
+	"clouds are narrowed":         191,
+	"clouds stay terminated":      4,
+	"clusters stay left":          537,
+	"discarded keys are named":    45,
+	"disputed builders are cut":   107,
+	"disputed owners are unpaid":  32,
+	"disputes carry over":         4,
+	"doubtful payments wait":      45,
+	"dropped choices count":       4,
+	"exports carry over":          119,
+	"fee recipients are named":    4,
+	"groups are suspended":        4,
+	"holds carry over":            0,
+	"imports need a deposit":      51,
+	"kept namespaces carry over":  21,
+	"keystores carry over":        45,
+	"older pools stay deleted":    218,
+	"older values lapse":          197,
+	"orders are corrected":        209,
+	"pauses carry over":           3,
+	"pools stay closed":           16,
+	"quarantines carry over":      98,
+	"rehearsals sign nothing":     70,
+	"removals keep namespaces":    16,
+	"removed keys are listed":     21,
+	"retired keys know their pod": 268,
+	"retirements carry over":      151,
+	"the barrier":                 445,
+	"the flag holds payments":     34,
+	"the lower cap holds":         915,
+	"the watermark":               1528,
+	"tokens stay revoked":         218,
+	"unexplained nonces stop":     200,
+	"unpaid orders wait":          1909,
+}
 
 func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
 	t.Parallel()
