@@ -41,6 +41,7 @@ var restoreRules = map[string]restoreRule{
 	tableTokens:  {rows: merged},   // Tokens are suspended; markRevokedTokens
 
 	tableSuspensions: {rows: merged}, // keepSuspensions
+	tablePersonMarks: {rows: merged}, // keepSuspensions
 
 	tableKeys: {madeSafe, map[fate]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",

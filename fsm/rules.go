@@ -160,4 +160,6 @@ const (
 	disputesMoveNoMoney rule = HistoryLevel
 	// A further reason to stop deposits does not erase an earlier one.
 	stopsKeepTheirReasons rule = HistoryLevel
+	// The suspension of an address also has the subjects that used it, and lifting a suspension revives no session.
+	suspensionsFollowThePerson rule = HistoryLevel
 )

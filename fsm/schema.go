@@ -78,6 +78,7 @@ func schema() *memdb.DBSchema {
 
 		tableCertificates: certificateTable(),
 		tableSuspensions:  table(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
+		tablePersonMarks:  table(tablePersonMarks, func(m *fsmpb.PersonMark) []byte { return suspensionKey(m.GetEmail(), m.GetSubject()) }),
 
 		tableSigningHistory: table(tableSigningHistory, func(h *fsmpb.SigningHistory) []byte { return h.GetPubkey() }),
 		tableSigningRefusals: table(tableSigningRefusals, signingRefusalKey,

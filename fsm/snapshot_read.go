@@ -210,6 +210,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableCredentials, r.ObservedCredentials
 	case *fsmpb.Record_Suspension:
 		return tableSuspensions, r.Suspension
+	case *fsmpb.Record_PersonMark:
+		return tablePersonMarks, r.PersonMark
 	}
 	return "", nil
 }

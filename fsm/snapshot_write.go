@@ -127,6 +127,8 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_ObservedCredentials{ObservedCredentials: c}}
 	}) && each(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
+	}) && each(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_PersonMark{PersonMark: m}}
 	})
 }
 

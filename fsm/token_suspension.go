@@ -4,6 +4,8 @@ import (
 	"iter"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -33,8 +35,14 @@ func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
 	return lowerBound[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
 }
 
-// IsSuspended reports whether a person is suspended by her address, in any letter case, or by her subject. Either can be empty.
+// IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or has found her subject.
 func (v *View) IsSuspended(email, subject string) bool {
+	return v.SuspensionNames(email, subject) || v.personMark("", subject).GetFound() > 0
+}
+
+// SuspensionNames reports whether an admin has suspended this address, in any letter case, or this subject. Either can be empty.
+// Only that ends a role, because the admin of a Kubernetes cluster can make a suspension find any subject.
+func (v *View) SuspensionNames(email, subject string) bool {
 	return v.suspension(strings.ToLower(email), "") != nil || v.suspension("", subject) != nil
 }
 
@@ -57,9 +65,12 @@ func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 	case c.GetLift() && old != nil:
 		mustDelete(w.txn, tableSuspensions, old)
 		w.meta.LiftedSuspensions++
+		w.markResumed(old)
 		w.record("person.resume", suspensionSubject(c).object, "")
 	case !c.GetLift() && old == nil:
 		return w.addSuspension(c)
+	case !c.GetLift():
+		return Result{Value: w.extendSuspension(old, c)}
 	}
 	return Result{Value: old}
 }
@@ -74,7 +85,7 @@ func (w tokenTxn) addSuspension(c *fsmpb.SetSuspension) Result {
 	}
 	mustInsert(w.txn, tableSuspensions, s)
 	w.record("person.suspend", suspensionSubject(c).object, s.GetReason())
-	return Result{Value: s}
+	return Result{Value: w.extendSuspension(s, c)}
 }
 
 func suspensionSubject(c *fsmpb.SetSuspension) subject {
@@ -88,11 +99,15 @@ func suspensionSubject(c *fsmpb.SetSuspension) subject {
 // keepSuspensions adds the suspensions of the discarded state to those of the backup.
 func (w tokenTxn) keepSuspensions(old *entryTxn) {
 	for s := range old.view().Suspensions() {
-		mustInsert(w.txn, tableSuspensions, s)
+		both := proto.CloneOf(s)
+		both.Subjects = w.view().suspension(s.GetEmail(), s.GetSubject()).GetSubjects()
+		w.putWithSubjects(both, s.GetSubjects())
 	}
+	w.keepResumptions(old)
 }
 
 func (c *checker) checkSuspensions() {
+	c.checkPersonMarks()
 	for s := range c.view.Suspensions() {
 		if !namesOnePerson(s.GetEmail(), s.GetSubject()) {
 			c.failf("a suspension has the address %q and the subject %q", s.GetEmail(), s.GetSubject())

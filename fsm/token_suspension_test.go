@@ -13,14 +13,21 @@ import (
 
 func drawSuspension(t *rapid.T, _ *stateCopy) proto.Message {
 	names := rapid.SampledFrom([]string{"", "a", "b"})
-	return &fsmpb.SetSuspension{Email: names.Draw(t, "email"), Subject: names.Draw(t, "subject"), Lift: oneIn(t, 3, "lift")}
+	set := &fsmpb.SetSuspension{Email: names.Draw(t, "email"), Subject: names.Draw(t, "subject"), Lift: oneIn(t, 3, "lift")}
+	if !set.GetLift() {
+		set.Subjects = rapid.SliceOfN(names, 0, 2).Draw(t, "subjects")
+	}
+	return set
 }
 
 // requireSuspensionsStay checks that a suspension ends only by the command that lifts it.
 func requireSuspensionsStay(t rapid.TB, before *View, c *fsmpb.Command, after *View) {
 	for s := range before.Suspensions() {
 		lifted := proto.Equal(c.GetSetSuspension(), &fsmpb.SetSuspension{Email: s.GetEmail(), Subject: s.GetSubject(), Lift: true})
-		require.True(t, lifted || after.IsSuspended(s.GetEmail(), s.GetSubject()), "%v has ended", s)
+		require.True(t, lifted || after.SuspensionNames(s.GetEmail(), s.GetSubject()), "%v has ended", s)
+		for _, found := range s.GetSubjects() {
+			require.True(t, lifted || after.IsSuspended("", found), "%v has lost a subject", s)
+		}
 	}
 }
 
@@ -58,4 +65,40 @@ func TestRestoreKeepsTheSuspensionsOfBothStates(t *testing.T) {
 	for i := range 3 {
 		require.True(t, r.View().IsSuspended("", strconv.Itoa(i)), i)
 	}
+}
+
+func TestFoundSubjectIsSuspendedUntilItsLastSuspensionIsLifted(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.ok(&fsmpb.SetSuspension{Email: "old@x", Subjects: []string{"1", "1", ""}})
+	r.ok(&fsmpb.SetSuspension{Email: "new@x"})
+	r.ok(&fsmpb.SetSuspension{Email: "new@x", Subjects: []string{"1"}})
+	require.False(t, r.View().SuspensionNames("third@x", "1"))
+	r.ok(&fsmpb.SetSuspension{Email: "old@x", Lift: true})
+	require.True(t, r.View().IsSuspended("third@x", "1"))
+	stamp := r.View().ResumeStamp("", "1")
+	r.ok(&fsmpb.SetSuspension{Email: "new@x", Lift: true})
+	require.False(t, r.View().IsSuspended("third@x", "1"))
+	require.Greater(t, r.View().ResumeStamp("", "1"), stamp)
+	require.Equal(t, stamp, r.View().ResumeStamp("OLD@x", "2"))
+	require.Zero(t, r.View().ResumeStamp("other@x", "2"))
+}
+
+func TestRestoreKeepsFoundSubjectsAndEndedSessions(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.ok(&fsmpb.SetSuspension{Email: "a@x", Subjects: []string{"1", "2"}})
+	backup := snapshot(t, r.View())
+	r.ok(&fsmpb.SetSuspension{Email: "a@x", Lift: true})
+	r.ok(&fsmpb.SetSuspension{Email: "a@x", Subjects: []string{"2", "3"}})
+	r.ok(&fsmpb.SetSuspension{Subject: "4"})
+	r.ok(&fsmpb.SetSuspension{Subject: "4", Lift: true})
+	r.restoreAndBegin("first", backup)
+	r.restoreAndBegin("second", backup)
+	require.Positive(t, r.View().ResumeStamp("", "4"))
+	for _, found := range []string{"1", "2", "3"} {
+		require.True(t, r.View().IsSuspended("", found), found)
+	}
+	r.ok(&fsmpb.SetSuspension{Email: "a@x", Lift: true})
+	require.False(t, r.View().IsSuspended("", "2"))
 }

@@ -72,6 +72,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"deposits.resume":            "Deposits resumed",
 	"deposits.sent":              "Deposits sent",
 	"person.suspend":             "Person suspended",
+	"person.link":                "Suspension extended to a subject",
 	"person.resume":              "Suspension lifted",
 	"network.set":                "Network corrected",
 	"feature-level.raise":        "Feature level raised",
