@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -31,22 +30,31 @@ type Sweep struct {
 	Problem *Problem
 }
 
-// SweepSuspended deletes the service accounts of suspended people in each cluster that has clouds. Every drift check does the same,
-// so nothing is lost if this call fails or never happens.
+// NoteHolders gets all people who have an account in one cluster. It is called concurrently, and can suspend more of them.
+type NoteHolders func([]Person) error
+
+// SweepSuspended deletes the service accounts of suspended people in each cluster that can have some. Every drift check does the
+// same, so nothing is lost if this call fails or never happens.
 func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep {
+	return c.SweepSuspendedAfter(ctx, view, func([]Person) error { return nil })
+}
+
+// SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note has succeeded. So what the
+// accounts say about a person is not lost with a leader that dies.
+func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, note NoteHolders) []Sweep {
 	var sweeps []Sweep
+	history := newIdentityHistory(view)
 	for cluster := range view.AllKubernetesClusters() {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		rows := slices.Collect(view.CertificatesOn(key.provider, key.name))
-		mayHaveAccounts := func(row *fsmpb.Certificate) bool { return !row.GetRemoved() }
-		if rsyncOf(view, key) == nil && slices.ContainsFunc(rows, mayHaveAccounts) {
+		if rsyncOf(view, key) == nil && slices.ContainsFunc(rows, history.mayHaveTokens) {
 			sweeps = append(sweeps, Sweep{Provider: key.provider, Cluster: key.name})
 		}
 	}
 	var all sync.WaitGroup
 	for i := range sweeps {
 		all.Go(func() {
-			if err := c.sweep(ctx, &sweeps[i]); err != nil {
+			if err := c.sweep(ctx, &sweeps[i], note); err != nil {
 				sweeps[i].Problem = problemOf(err)
 			}
 		})
@@ -56,7 +64,7 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 }
 
 // sweep runs a drift check, and judges it by the accounts that remain.
-func (c *Controller) sweep(ctx context.Context, s *Sweep) error {
+func (c *Controller) sweep(ctx context.Context, s *Sweep, note NoteHolders) error {
 	key := clusterKey{s.Provider, s.Cluster}
 	conn, _, err := c.connection(ctx, key)
 	if err != nil {
@@ -66,20 +74,24 @@ func (c *Controller) sweep(ctx context.Context, s *Sweep) error {
 	if err != nil {
 		return err
 	}
-	before, err := w.suspendedAccounts(ctx, conn)
-	if err != nil || len(before) == 0 {
-		return err
-	}
-	for _, account := range before {
-		if holder := holderOf(account); holder.Subject != "" {
-			s.Holders = append(s.Holders, holder)
-		}
-	}
-	failure := w.checkDrift(ctx, conn)
-	left, err := w.suspendedAccounts(ctx, conn)
+	accounts, err := w.allAccounts(ctx, conn)
 	if err != nil {
 		return err
 	}
+	if err := note(holdersOf(accounts)); err != nil {
+		return err
+	}
+	before := w.onlySuspended(accounts)
+	if len(before) == 0 {
+		return nil
+	}
+	s.Holders = holdersOf(before)
+	failure := w.checkDrift(ctx, conn)
+	accounts, err = w.allAccounts(ctx, conn)
+	if err != nil {
+		return err
+	}
+	left := w.onlySuspended(accounts)
 	s.Deleted = max(0, len(before)-len(left))
 	if len(left) > 0 {
 		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "not deleted yet: %s", format.Plural(len(left), "service account")))
@@ -88,21 +100,36 @@ func (c *Controller) sweep(ctx context.Context, s *Sweep) error {
 	return nil
 }
 
-func (w *worker) suspendedAccounts(ctx context.Context, c *connection) ([]metav1.Object, error) {
-	view := w.session.View()
-	barred := make(map[string]bool)
-	needsAccounts := false
-	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
-		needsAccounts = needsAccounts || row.GetAccountRevision() != 0
-		if !row.GetUserOnly() {
-			maps.Copy(barred, newRoster(view, row, w.cfg.Now()).barred)
+func holdersOf(accounts []metav1.Object) (holders []Person) {
+	for _, account := range accounts {
+		if holder := holderOf(account); holder.Subject != "" {
+			holders = append(holders, holder)
 		}
+	}
+	return holders
+}
+
+func (w *worker) allAccounts(ctx context.Context, c *connection) ([]metav1.Object, error) {
+	needsAccounts := false
+	for row := range w.session.View().CertificatesOn(w.key.provider, w.key.name) {
+		needsAccounts = needsAccounts || row.GetAccountRevision() != 0
 	}
 	accounts, err := c.listAccounts(ctx, "")
 	if !needsAccounts && lacksOptionalRight(serviceAccounts, err) {
 		return nil, nil
 	}
-	return slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) }), err
+	return accounts, err
+}
+
+func (w *worker) onlySuspended(accounts []metav1.Object) []metav1.Object {
+	view := w.session.View()
+	barred := make(map[string]bool)
+	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
+		if !row.GetUserOnly() {
+			maps.Copy(barred, newRoster(view, row, w.cfg.Now()).barred)
+		}
+	}
+	return slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) })
 }
 
 func (w *worker) awaitReapplied(ctx context.Context) {
