@@ -74,6 +74,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		cfg.HTTP.Registry = prometheus.NewRegistry()
 	}
 	cfg.Access.LeaseDuration = cfg.Validators.LeaseDuration
+	cfg.Access.Contact = cfg.OIDC.Contact
 	gate, err := access.NewGate(cfg.Access, cfg.HTTP.Node.View, cfg.HTTP.Registry)
 	if err != nil {
 		return nil, nil, err

@@ -1321,7 +1321,8 @@ paths:
       summary: Suspend a person everywhere
       description: |
         No session of hers is served any more, and her service accounts are deleted. The request
-        waits up to 10 seconds for the Kubernetes clusters. Repeating it checks them again.
+        waits up to 20 seconds for the Kubernetes clusters. Repeating it checks them again.
+        She may still have access if the answer has `pending` or `gaps`.
         A restore keeps the suspension. Needs feature level 9. Roles: admin.
       requestBody:
         required: true
@@ -1345,8 +1346,8 @@ paths:
       tags: [cluster]
       summary: Lift a person's suspension
       description: |
-        Name her as the suspension does. Her sessions that have not ended work again. 404 if
-        there is no such suspension. Roles: admin.
+        Name her as the suspension does. From feature level 10 she must sign in again; below it,
+        her sessions work again. 404 if there is no such suspension. Roles: admin.
       requestBody:
         required: true
         content:
@@ -6564,6 +6565,7 @@ components:
         email: {type: string, description: "The person's address; absent unless the provider has verified it."}
         subject: {type: string}
         contact: {type: string, description: Whom to ask for access.}
+        incomplete: {type: boolean, description: "The provider failed to give her groups or her address, so the list can lack clouds. `omittedGroups` is then at least 1."}
         omittedGroups: {type: integer, description: "How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`."}
 
     OwnCloud:
@@ -6609,6 +6611,8 @@ components:
         reason: {type: string}
         by: {type: string}
         since: {type: string, format: date-time}
+        subjects: {type: array, items: {type: string}, description: "The subjects that have used the address, from feature level 10. They get no kubeconfigs of their own, but keep their roles."}
+        sessionsEnded: {type: boolean, description: "Only for a lifted suspension: the person's earlier sessions stay invalid."}
 
     Suspensions:
       type: object
@@ -6626,11 +6630,38 @@ components:
       properties:
         suspension: {$ref: "#/components/schemas/Suspension"}
         deletedAccounts: {type: integer, description: How many service accounts this request has deleted.}
-        subjects: {type: array, items: {type: string}, description: The subjects that have used those accounts under the suspended address.}
+        subjects: {type: array, items: {type: string}, description: The subjects that have used the suspended address.}
+        gaps: {type: array, items: {type: string}, description: "Signs that the person can still get in, each with its remedy."}
+        tokens:
+          type: array
+          description: The access tokens that have her name, or that a caller with her name has created. They stay valid.
+          items: {$ref: "#/components/schemas/PersonToken"}
+        downloads:
+          type: array
+          description: The filters for `/v1/audit` that show which secrets she has asked for.
+          items: {$ref: "#/components/schemas/PersonDownloads"}
         pending:
           type: array
           description: The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
           items: {$ref: "#/components/schemas/PendingCluster"}
+
+    PersonToken:
+      type: object
+      additionalProperties: false
+      required: [id, name, role, createdBy]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        role: {type: string}
+        createdBy: {type: string}
+
+    PersonDownloads:
+      type: object
+      additionalProperties: false
+      required: [caller, action]
+      properties:
+        caller: {type: string}
+        action: {type: string}
 
     PendingCluster:
       type: object

@@ -12,7 +12,7 @@ import (
 const (
 	pathSuspensions = "/v1/suspensions"
 	// sweepTime is how long the server waits for the Kubernetes clusters.
-	sweepTime = 10 * time.Second
+	sweepTime = 20 * time.Second
 )
 
 // Suspensions returns the suspended people: first by address, then by subject.

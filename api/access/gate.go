@@ -64,6 +64,8 @@ type Config struct {
 	SessionDuration time.Duration
 	// Users maps users of the OIDC provider to callers. It is nil if there is no provider.
 	Users *UserRoles
+	// Contact says whom a suspended person should ask. It can be empty.
+	Contact string
 	// Freshness says whether the state is current. It is nil only if the state is not replicated.
 	Freshness Freshness
 }
@@ -97,6 +99,8 @@ type Gate struct {
 	origins http.CrossOriginProtection
 
 	uses *useTable // uses records when credentials were used, so that only those in use get expiry warnings.
+
+	lastWithoutAddress atomic.Int64 // lastWithoutAddress is in milliseconds since 1970.
 }
 
 // NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.

@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -22,17 +23,35 @@ type User struct {
 	OmittedGroups int    `json:"omitted,omitempty"`
 	// SignedIn tells her sessions apart, also in forwarded requests. It is in nanoseconds since 1970, and 0 up to version 0.6.0.
 	SignedIn int64 `json:"at,omitempty"`
+	// ResumeStamp is the value of [fsm.View.ResumeStamp] when she signed in.
+	ResumeStamp int64 `json:"resumed,omitempty"`
+	// Incomplete means that the provider has failed to give a claim by which clouds name people.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
 	WantedCloud string `json:"-"`
 }
 
-var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
+// notInUserName matches what is invisible, and the Kelvin sign, whose lower case is the letter k.
+var notInUserName = regexp.MustCompile(`[^\pL\pM\pN\pP\pS ]|\x{212A}`)
 
-// name returns the user's email address or subject in a form that is safe for logs and audit records.
+// name returns the user's email address or subject for logs and audit records. Admins copy it from there to suspend her. So it is
+// either exact, or has characters that no address can have.
 func (u User) name() string {
-	const most = 128
-	name := notInUserName.ReplaceAllString(cmp.Or(u.Email, u.Subject), "_")
-	return name[:min(len(name), most)]
+	const most = 255
+	escape := func(found string) string { return fmt.Sprintf("<%U>", []rune(found)[0]) }
+	name := notInUserName.ReplaceAllStringFunc(cmp.Or(u.Email, u.Subject), escape)
+	if len(name) > most {
+		return strings.ToValidUTF8(name[:most], "") + "…"
+	}
+	return name
+}
+
+// Address returns the address that a suspension matches, or "" if there is none. Some providers have it only as the subject.
+func (u User) Address() string {
+	if u.Email+u.UnverifiedEmail == "" && strings.Contains(u.Subject, "@") {
+		return u.Subject
+	}
+	return cmp.Or(u.Email, u.UnverifiedEmail)
 }
 
 // hasEmail ignores letter case. Unicode case folding would also match different addresses, such as those with σ and with ς. The

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,4 +24,14 @@ func TestAddressesMatchOnlyApartFromLetterCase(t *testing.T) {
 	} {
 		assert.Equal(t, c.matches, User{Email: c.verified}.Has(&fsmpb.Identity{Email: c.named}), "%q and %q", c.named, c.verified)
 	}
+}
+
+func TestNameIsExactOrNoAddress(t *testing.T) {
+	t.Parallel()
+	for _, exact := range []string{"o'neill@example.org", "özlem@bücher.example", "a#EXT#=b&c@x", "a@" + strings.Repeat("b", 190)} {
+		assert.Equal(t, exact, User{Email: exact}.name())
+	}
+	assert.Equal(t, "CN=Kim Lee,O=x", User{Subject: "CN=Kim Lee,O=x"}.name())
+	assert.Equal(t, "a<U+000A><U+202E>@x", User{Email: "a\n\u202e@x"}.name())
+	assert.Equal(t, strings.Repeat("é", 127)+"…", User{Email: strings.Repeat("é", 200)}.name())
 }

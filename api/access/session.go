@@ -47,6 +47,7 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 // SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the session's cookie.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
 	u.SignedIn = failpoint.Now().UnixNano()
+	u.ResumeStamp = g.state().ResumeStamp(u.Address(), u.Subject)
 	u = u.forSession(g.cfg.Users, g.state())
 	return g.beginSession(r, session{User: &u})
 }
@@ -149,14 +150,25 @@ func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, ru
 
 // callerOfPerson answers a suspended person with 403, because 401 would make her programs sign in again.
 func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
-	if g.state().IsSuspended(cmp.Or(u.Email, u.UnverifiedEmail), u.Subject) {
-		return Caller{}, g.Deny(remote, suspendedPerson, problem.New(problem.Forbidden, "%s is suspended: ask an admin", u.name()))
+	state := g.state()
+	if state.SuspensionNames(u.Address(), u.Subject) {
+		return Caller{}, g.Deny(remote, suspendedPerson,
+			problem.New(problem.Forbidden, "%s is suspended: ask %s", u.name(), cmp.Or(g.cfg.Contact, "an admin")))
+	}
+	if u.ResumeStamp < state.ResumeStamp(u.Address(), u.Subject) {
+		return Caller{}, g.Deny(remote, "ended-session", challenge(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
+		if u.Address() == "" {
+			g.lastWithoutAddress.Store(failpoint.Now().UnixMilli())
+		}
 		return caller, nil
 	}
 	return Caller{}, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+u.name()))
 }
+
+// LastWithoutAddress returns when this node last served a person whom no suspension by address can match, or the zero time.
+func (g *Gate) LastWithoutAddress() time.Time { return timeOf(g.lastWithoutAddress.Load()) }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even
 // to requests that another site triggers. They never add a bearer token, so requests with one need no check.

@@ -6,10 +6,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const byOIDC = "oidc"
+
+// SubjectOf returns the subject of an audit record's caller, or "" unless that is a person who has signed in.
+func SubjectOf(c *fsmpb.Caller) string {
+	if c.GetMethod() != byOIDC {
+		return ""
+	}
+	return c.GetCredential()
+}
 
 // UserRoles maps users of the OIDC provider to callers:
 //

@@ -131,6 +131,9 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubeconfigState, error) {
 	k := v.Cloud(want.project, want.cloud)
 	switch {
+	case want.owner != nil && v.IsSuspended(want.owner.Address(), want.owner.Subject):
+		return kubeconfigState{}, problem.New(problem.Forbidden, "%s is suspended in all logical clouds: ask an admin",
+			problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case want.owner != nil && !slices.Contains(want.owner.UsersIn(k), want.user):
 		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names %s",
 			problem.Quote(want.user), want.project, want.cloud, problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))

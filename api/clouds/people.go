@@ -1,7 +1,6 @@
 package clouds
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,7 +23,7 @@ const longestSession = 24 * time.Hour
 // peopleClusters has the methods for people, which came after [Clusters] was released. Without them there are no teams.
 type peopleClusters interface {
 	PersonToken(ctx context.Context, row *fsmpb.Certificate, p controller.Person) (string, error)
-	SweepSuspended(ctx context.Context, view *fsm.View) []controller.Sweep
+	SweepSuspendedAfter(ctx context.Context, view *fsm.View, note controller.NoteHolders) []controller.Sweep
 }
 
 var _ peopleClusters = (*controller.Controller)(nil)
@@ -34,7 +33,7 @@ func (s *Service) token(ctx context.Context, cloud *fsmpb.LogicalCloud, row *fsm
 	people, knowsPeople := s.clusters.(peopleClusters)
 	switch {
 	case owner != nil && knowsPeople:
-		p := controller.Person{Subject: owner.Subject, Email: cmp.Or(owner.Email, owner.UnverifiedEmail), EmailVerified: owner.Email != ""}
+		p := controller.Person{Subject: owner.Subject, Email: owner.Address(), EmailVerified: owner.Email != ""}
 		return people.PersonToken(ctx, row, p)
 	case owner != nil && fsm.IsTeam(cloud, row.GetGeneration()):
 		return "", problem.New(problem.NotFound, "this server does not support teams")
@@ -70,6 +69,9 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 
 // teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose existence she must not learn.
 func teamHint(person *access.User, project, cloud string) string {
+	if person.Incomplete {
+		return "the identity provider failed to give your groups or your address: sign in again with keysteward login"
+	}
 	if person.OmittedGroups == 0 {
 		return "if you have just joined its team, sign in again with keysteward login"
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
@@ -66,6 +67,9 @@ func (c *Call) Session() wire.Session {
 
 // OffersOIDC reports whether /v1/session/oidc is configured.
 func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
+
+// LastWithoutAddress is [access.Gate.LastWithoutAddress].
+func (c *Call) LastWithoutAddress() time.Time { return c.server.gate.LastWithoutAddress() }
 
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 

@@ -2,6 +2,7 @@ package page
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -24,13 +25,18 @@ func (v *visit) suspendedPeople(text string) (list suspendedList) {
 		return list
 	}
 	for s := range v.state.Suspensions() {
+		person := cmp.Or(s.GetEmail(), "Subject "+s.GetSubject())
+		found := strings.Join(s.GetSubjects(), ", ")
+		if found != "" {
+			person += " (subject " + found + ")"
+		}
 		switch {
-		case text != "" && !finds(text, s.GetEmail()+s.GetSubject()):
+		case text != "" && !finds(text, s.GetEmail()+s.GetSubject()+" "+found):
 		case len(list.Rows) == cloudRows:
 			list.More++
 		default:
 			list.Rows = append(list.Rows, suspendedRow{
-				Person: cmp.Or(s.GetEmail(), "Subject "+s.GetSubject()), Reason: s.GetReason(), By: s.GetBy(),
+				Person: person, Reason: s.GetReason(), By: s.GetBy(),
 				Since: httpserver.Time(s.GetSinceWallMs()),
 			})
 		}

@@ -31,6 +31,8 @@ type oidcTest struct {
 	provider  *mockoidc.MockOIDC
 	transport *http.Transport
 	roles     string
+	// oneNode keeps a sign-in from ending at another node.
+	oneNode bool
 }
 
 func newOIDCTest(t *testing.T) *oidcTest {
@@ -72,7 +74,9 @@ func (o *oidcTest) visitAs(user mockoidc.User, next string, replace ...string) *
 	defer answer.Body.Close()
 	back, err := answer.Location()
 	require.NoError(o, err)
-	o.change() // another node
+	if !o.oneNode {
+		o.change()
+	}
 	return o.do("", http.MethodGet, back.RequestURI()+"&session_state=x", "", cookiesOf(start))
 }
 
@@ -85,9 +89,9 @@ func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
 	}
 	var session requestOption
 	for want, user := range map[string]mockoidc.MockUser{
-		"Kim@example.org admin []":  {Subject: "s-1", Email: "Kim@example.org", EmailVerified: true, Groups: groups},
-		"s-2 operator [team]":       {Subject: "s-2", Email: "kim@example.org", Groups: groups},
-		"_im@example.org viewer []": {Subject: "s-3", Email: "\u212aim@example.org", EmailVerified: true},
+		"Kim@example.org admin []":         {Subject: "s-1", Email: "Kim@example.org", EmailVerified: true, Groups: groups},
+		"s-2 operator [team]":              {Subject: "s-2", Email: "kim@example.org", Groups: groups},
+		"<U+212A>im@example.org viewer []": {Subject: "s-3", Email: "\u212aim@example.org", EmailVerified: true},
 	} {
 		w := o.visit(user, "/assignments?q=a&by=key")
 		require.Contains(t, w.Body.String(), `url=/assignments?q=a&amp;by=key"`, o.log)
@@ -235,4 +239,60 @@ func TestOIDCErrorDescriptionIsShownAsText(t *testing.T) {
 	require.Contains(t, o.form(w), "access_denied (&lt;b&gt;Not assigned&lt;/b&gt; Trace; éé")
 	require.Less(t, len(strings.Join(w.Header().Values("Set-Cookie"), "")), 4000)
 	require.Contains(t, o.log.String(), "Not assigned")
+}
+
+func TestFailedUserInfoIsNoEmptyAnswer(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	o.oneNode = true
+	o.node.RaiseFeatureLevel()
+	o.withCloud()
+	require.Equal(t, http.StatusOK, o.changeCloud(`"users":["web"],"identities":{"web":{"group":"team-web"}}`))
+	withoutGroups := splitUser{`"email":"kim@example.org","email_verified":true`, "broken"}
+	withoutAddress := splitUser{`"groups":["staking"]`, "broken"}
+	cloudsOf := func(user splitUser) wire.OwnClouds {
+		return read[wire.OwnClouds](t, o.get("/v1/session/clouds", cookiesOf(o.visitAs(user, "/"))))
+	}
+	require.False(t, cloudsOf(withoutAddress).Incomplete, "no cloud names an address")
+	o.suspend(`{"email":"bob@example.org"}`)
+	require.Contains(t, o.form(o.visitAs(withoutAddress, "/")), "cannot be compared with the suspended")
+	own := cloudsOf(withoutGroups)
+	require.True(t, own.Incomplete)
+	require.Positive(t, own.OmittedGroups, "otherwise clients remove contexts")
+
+	require.False(t, cloudsOf(splitUser{withoutGroups.token, `"sub":"s-9","groups":["team-web"]`}).Incomplete)
+	require.Contains(t, o.form(o.visitAs(withoutGroups, "/")), "UserInfo failed")
+}
+
+func TestScopeEmailIsAddedOnlyWhereItWorks(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	asked := func(w *httptest.ResponseRecorder) url.Values {
+		to, err := url.Parse(w.Header().Get("Location"))
+		require.NoError(t, err)
+		return to.Query()
+	}
+	start := func(scopes string) *httptest.ResponseRecorder {
+		o.change(func(c *api.Config) { c.OIDC.Scopes = strings.Fields(scopes) })
+		return o.do("", http.MethodGet, "/v1/session/oidc?choose=true", "")
+	}
+	reject := func(w *httptest.ResponseRecorder) *httptest.ResponseRecorder {
+		return o.do("", http.MethodGet, signin.CallbackPath+"?error=invalid_scope&state="+asked(w).Get("state"), "", cookiesOf(w))
+	}
+	for scopes, want := range map[string]string{
+		"groups": "openid groups email", "email": "openid email", "openid groups": "openid groups", "": "openid",
+	} {
+		require.Equal(t, want, asked(start(scopes)).Get("scope"))
+	}
+	again := reject(start("groups"))
+	require.Equal(t, "openid groups", asked(again).Get("scope"))
+	require.Equal(t, "login", asked(again).Get("prompt"))
+	require.Equal(t, "oidc-failed", asked(reject(again)).Get("error"))
+
+	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"issuer":"http://%s"}`, r.Host)
+	}))
+	defer silent.Close()
+	o.cfg.OIDC.Issuer = silent.URL
+	require.Equal(t, "openid groups", asked(start("groups")).Get("scope"))
 }

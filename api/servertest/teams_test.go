@@ -6,6 +6,7 @@ import (
 	"html"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,7 +35,16 @@ func (k *teamClusters) PersonToken(_ context.Context, _ *fsmpb.Certificate, p cl
 	return "token-of-" + p.Subject, nil
 }
 
-func (k *teamClusters) SweepSuspended(context.Context, *fsm.View) []clouds.Sweep { return k.sweeps }
+func (k *teamClusters) SweepSuspendedAfter(_ context.Context, _ *fsm.View, note clouds.NoteHolders) []clouds.Sweep {
+	sweeps := slices.Clone(k.sweeps)
+	for i := range sweeps {
+		if err := note(sweeps[i].Holders); err != nil {
+			sweeps[i].Problem = &clouds.Problem{Detail: err.Error()}
+		}
+		k.sweeps[i].Deleted = 0
+	}
+	return sweeps
+}
 
 // cloudWithTeam has the users jane (with a certificate), web (the group team-web) and bob.
 func cloudWithTeam(t *testing.T) (*harness, *teamClusters) {
@@ -164,7 +174,7 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, lift(`{"email":"bob@example.org"}`))
 	require.Equal(t, http.StatusBadRequest, lift(`{"email":"Bob <bob@example.org>"}`))
 	require.Equal(t, http.StatusOK, lift(`{"subject":"id-bob"}`))
-	require.NotEqual(t, version, h.kubeconfigVersion(bob), "the token in his cache is dead")
+	require.NotEqual(t, version, h.kubeconfigVersion(h.browserOf(person("bob", "user"))), "the token in his cache is dead")
 }
 
 func (h *harness) kubeconfigVersion(as requestOption) string {

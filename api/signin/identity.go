@@ -101,6 +101,9 @@ func (id *identity) user() access.User {
 // missing explains which claims are missing or unusable, as a hint for why the user got no role.
 func (id *identity) missing() string {
 	var list []string
+	if id.userInfoFailure != "" {
+		list = append(list, "the provider's UserInfo failed ("+id.userInfoFailure+")")
+	}
 	switch stated, _ := id.verification(); {
 	case id.claims["email"] == nil:
 		list = append(list, `the provider sent no claim "email"`)

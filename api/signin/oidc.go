@@ -42,6 +42,9 @@ type attempt struct {
 	Next     string    `json:"next"`
 	Cloud    string    `json:"cloud,omitempty"`
 	Expires  time.Time `json:"expires"`
+	// Choose lets the person choose her account. AddedEmail is the result of [OIDC.addsEmail].
+	Choose     bool `json:"choose,omitempty"`
+	AddedEmail bool `json:"addedEmail,omitempty"`
 }
 
 // ownPath matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
@@ -60,7 +63,7 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := s.requireOIDC(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: "/", Expires: time.Now().Add(attemptLife)}
+	a := attempt{Next: "/"}
 	if next := c.Query.Get("next"); ownPath.MatchString(next) {
 		a.Next = next
 	}
@@ -71,10 +74,22 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	a.Choose = choose
+	return s.sendToProvider(c, a)
+}
+
+// sendToProvider begins an attempt. If a is one that has added the scope email, it is repeated without that.
+func (s *service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
 	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
 		return s.failed(c, a, "oidc-unavailable", err), nil
 	}
+	a.State = rand.Text()
+	a.Nonce = rand.Text()
+	a.Verifier = oauth2.GenerateVerifier()
+	a.Expires = time.Now().Add(attemptLife)
+	a.AddedEmail = !a.AddedEmail && s.provider.addsEmail(discovered)
+	client.Scopes = s.provider.scopesOf(a)
 	cookie, err := s.cookies.New(c.Request(), attemptCookie, a, attemptLife)
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -82,7 +97,7 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	cookie.SameSite = http.SameSiteLaxMode // The browser must send the cookie when it returns from the provider's site.
 	c.SetCookie(cookie)
 	options := []oauth2.AuthCodeOption{oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)}
-	if choose {
+	if a.Choose {
 		options = append(options, oauth2.SetAuthURLParam("prompt", promptForAccount(discovered)))
 	}
 	return seeOther(client.AuthCodeURL(a.State, options...)), nil
@@ -114,6 +129,9 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 		return s.failed(c, a, "oidc-failed",
 			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}
+	if a.AddedEmail && query.Get("error") == "invalid_scope" {
+		return s.sendToProvider(c, a) // The provider has the scope, but not for this client.
+	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
 		answer := "the provider answered " + providerError(query.Get("error"), query.Get("error_description"), "")
@@ -127,10 +145,19 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return s.failed(c, a, "oidc-failed", err), nil
 	}
+	view := c.Node().View()
+	if err := s.provider.checkUserInfo(view, id, a); err != nil {
+		tellForm(c, explanationCookie, err.Error())
+		return s.failed(c, a, "oidc-failed", err), nil
+	}
 	user := id.user()
+	user.Incomplete = id.mayLackClouds(view)
 	user.WantedCloud = a.Cloud
 	if err := c.SignInUser(user); err != nil {
 		return s.refused(c, a, id, err), nil
+	}
+	if id.userInfoFailure != "" {
+		c.Log().Warn("signed in without UserInfo", "subject", id.subject, "error", id.userInfoFailure)
 	}
 	if id.hasUnverifiedEmail() {
 		c.Log().Warn("unverified email address ignored", "subject", id.subject)
@@ -148,9 +175,6 @@ func (s *service) refused(c *httpserver.Call, a attempt, id *identity, err error
 	if missing := id.missing(); missing != "" {
 		tellForm(c, explanationCookie, missing)
 		err = fmt.Errorf("%w; %s", err, missing)
-	}
-	if id.userInfoFailure != "" {
-		err = fmt.Errorf("%w; UserInfo failed: %s", err, id.userInfoFailure)
 	}
 	return s.failed(c, a, "oidc-no-role", err)
 }

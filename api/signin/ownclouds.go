@@ -20,6 +20,11 @@ func (o OIDC) WhomToAsk() string {
 func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	own := wire.OwnClouds{Clouds: []wire.OwnCloud{}, Email: person.Email, Subject: person.Subject, Contact: o.WhomToAsk()}
 	own.OmittedGroups = person.OmittedGroups
+	own.Incomplete = person.Incomplete
+	if own.Incomplete {
+		own.OmittedGroups = max(1, own.OmittedGroups) // This keeps clients of all versions from removing contexts.
+	}
+	suspended := v.IsSuspended(person.Address(), person.Subject)
 	for cloud := range v.AllClouds() {
 		identities := cloud.GetIdentities().GetUsers()
 		for _, user := range slices.Sorted(maps.Keys(identities)) {
@@ -28,7 +33,7 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 			}
 			own.Clouds = append(own.Clouds, wire.OwnCloud{
 				Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(), User: user, Namespace: cloud.GetNamespace(),
-				References: cloud.GetPlan().GetReferences(), Inactive: !slices.Contains(person.UsersIn(cloud), user),
+				References: cloud.GetPlan().GetReferences(), Inactive: suspended || !slices.Contains(person.UsersIn(cloud), user),
 				Group: identities[user].GetGroup(), Unavailable: unavailableReferences(v, cloud),
 			})
 		}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -29,7 +31,8 @@ type OIDC struct {
 	ClientSecret func() string
 	// RedirectURL is the full URL at which browsers reach [CallbackPath].
 	RedirectURL string
-	// Scopes lists the scopes to request in addition to "openid".
+	// Scopes lists the scopes to request in addition to "openid". "email" is added if the provider announces it, unless the list
+	// is empty or has "openid".
 	Scopes      []string
 	GroupsClaim string
 	// EmailDomains lists the domains whose addresses count as verified if the provider does not say whether they are.
@@ -51,6 +54,9 @@ type provider struct {
 	discovered *oidc.Provider
 	err        error
 	until      time.Time
+
+	// userInfoHasClaims is set once UserInfo has told this node something that an ID token lacked.
+	userInfoHasClaims atomic.Bool
 }
 
 func (p *provider) withClient(ctx context.Context) context.Context {
@@ -76,7 +82,7 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	}
 	return p.discovered, &oauth2.Config{
 		ClientID: p.ClientID, ClientSecret: secret, RedirectURL: p.RedirectURL,
-		Endpoint: p.discovered.Endpoint(), Scopes: append([]string{oidc.ScopeOpenID}, p.Scopes...),
+		Endpoint: p.discovered.Endpoint(),
 	}, nil
 }
 
@@ -112,12 +118,16 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	var more map[string]any
 	info, err := discovered.UserInfo(p.withClient(ctx), oauth2.StaticTokenSource(tokens))
 	switch {
-	case err != nil: // This is not fatal, because the ID token may be enough for a role.
+	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
 	case info.Subject != token.Subject || info.Claims(&more) != nil: // See OpenID Connect Core, section 5.3.2.
 		return nil, errors.New("the provider's UserInfo is about another subject than its ID token")
 	}
+	before := id.user()
 	id.complete(more)
+	if !reflect.DeepEqual(before, id.user()) {
+		p.userInfoHasClaims.Store(true)
+	}
 	return id, nil
 }
 

@@ -3604,6 +3604,9 @@ type OwnClouds struct {
 	// Email The person's address; absent unless the provider has verified it.
 	Email string `json:"email,omitempty,omitzero"`
 
+	// Incomplete The provider failed to give her groups or her address, so the list can lack clouds. `omittedGroups` is then at least 1.
+	Incomplete bool `json:"incomplete,omitempty,omitzero"`
+
 	// OmittedGroups How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`.
 	OmittedGroups int    `json:"omittedGroups,omitempty,omitzero"`
 	Subject       string `json:"subject"`
@@ -3741,6 +3744,20 @@ type Person struct {
 
 	// Subject The claim `sub`.
 	Subject string `json:"subject,omitempty,omitzero"`
+}
+
+// PersonDownloads defines model for PersonDownloads.
+type PersonDownloads struct {
+	Action string `json:"action"`
+	Caller string `json:"caller"`
+}
+
+// PersonToken defines model for PersonToken.
+type PersonToken struct {
+	CreatedBy string `json:"createdBy"`
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Role      string `json:"role"`
 }
 
 // Pod defines model for Pod.
@@ -4761,11 +4778,17 @@ type StoppedKey struct {
 
 // Suspension defines model for Suspension.
 type Suspension struct {
-	By      string    `json:"by"`
-	Email   string    `json:"email,omitempty,omitzero"`
-	Reason  string    `json:"reason,omitempty,omitzero"`
-	Since   time.Time `json:"since"`
-	Subject string    `json:"subject,omitempty,omitzero"`
+	By     string `json:"by"`
+	Email  string `json:"email,omitempty,omitzero"`
+	Reason string `json:"reason,omitempty,omitzero"`
+
+	// SessionsEnded Only for a lifted suspension: the person's earlier sessions stay invalid.
+	SessionsEnded bool      `json:"sessionsEnded,omitempty,omitzero"`
+	Since         time.Time `json:"since"`
+	Subject       string    `json:"subject,omitempty,omitzero"`
+
+	// Subjects The subjects that have used the address, from feature level 10. They get no kubeconfigs of their own, but keep their roles.
+	Subjects []string `json:"subjects,omitempty,omitzero"`
 }
 
 // SuspensionResult defines model for SuspensionResult.
@@ -4773,12 +4796,21 @@ type SuspensionResult struct {
 	// DeletedAccounts How many service accounts this request has deleted.
 	DeletedAccounts int `json:"deletedAccounts"`
 
+	// Downloads The filters for `/v1/audit` that show which secrets she has asked for.
+	Downloads []PersonDownloads `json:"downloads,omitempty,omitzero"`
+
+	// Gaps Signs that the person can still get in, each with its remedy.
+	Gaps []string `json:"gaps,omitempty,omitzero"`
+
 	// Pending The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
 	Pending []PendingCluster `json:"pending,omitempty,omitzero"`
 
-	// Subjects The subjects that have used those accounts under the suspended address.
+	// Subjects The subjects that have used the suspended address.
 	Subjects   []string   `json:"subjects,omitempty,omitzero"`
 	Suspension Suspension `json:"suspension"`
+
+	// Tokens The access tokens that have her name, or that a caller with her name has created. They stay valid.
+	Tokens []PersonToken `json:"tokens,omitempty,omitzero"`
 }
 
 // Suspensions defines model for Suspensions.

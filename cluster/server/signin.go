@@ -37,7 +37,8 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "",
 		"https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
-	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"}, "scopes to request besides openid; some providers need groups")
+	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"},
+		"scopes to request besides openid; some providers need email,groups")
 	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
 	f.StringSliceVar(&o.oidc.EmailDomains, "oidc-email-domains", nil,
 		"domains whose addresses count as verified if the provider does not say so; users must be unable to choose such an address")

@@ -60,6 +60,11 @@ func TestTeamNeedsNoOperator(t *testing.T) {
 	}
 
 	c.operate(t, "people", "resume", "dev-nina@example.org")
+	l.fails(l.start("keysteward kubeconfig get shop/web"), "a suspension ended the session")
+	again = l.start("keysteward login")
+	l.openNextAddress()
+	l.confirm()
+	l.succeeds(again)
 	l.succeeds(l.start("keysteward credential --ref shop/web/eu --user web --sso-context 127.0.0.1 --cache-for 1ms --server " + c.url))
 	l.succeeds(l.start(getPods))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,11 +59,14 @@ func suspendCommand(a *kit.App) *cobra.Command {
 		Long: `Suspend a person everywhere. No session of hers is served any more, whatever her role, and her
 service accounts are deleted in all Kubernetes clusters. A restore keeps the suspension.
 
-The command fails if it cannot confirm the deletion in some cluster. The person is suspended
-even then, and the leader keeps trying. Repeat the command to check again.
+The subjects that have used her address lose their logical clouds too, under any address. They
+keep their roles, so also suspend the --subject of a viewer, operator or admin.
 
-Access tokens and certificates that she has are not affected. If she can change her address
-at the provider, also suspend her --subject, which the command prints.
+The command fails if some cluster has not confirmed the deletion, or if there is a sign that she
+can still get in. The suspension is stored even then. Repeat the command to check again.
+
+Access tokens, certificates and downloaded kubeconfigs outlast a suspension. The command lists
+the tokens that have her name or were created under it, and says where to find her downloads.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward people suspend alice@example.org --reason "lost laptop"`,
@@ -83,25 +87,77 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	if err != nil {
 		return err
 	}
+	fields := kit.Fields{
+		"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts, "subjects": kit.OrEmpty(result.Subjects),
+		"tokens": kit.OrEmpty(result.Tokens), "downloads": kit.OrEmpty(result.Downloads),
+		"pending": kit.OrEmpty(result.Pending), "gaps": kit.OrEmpty(result.Gaps),
+	}
+	kit.SetResult(cmd, fields)
+	f.printWhatOutlasts(cmd, result)
 	who := personText(result.Suspension)
 	if len(result.Subjects) > 0 {
 		who += " (subject " + kit.OneLine(strings.Join(result.Subjects, ", ")) + ")"
 	}
-	if len(result.Pending) > 0 {
-		var lines []string
-		for _, k := range result.Pending {
-			lines = append(lines, fmt.Sprintf("%s/%s (%s)", k.Provider, k.Cluster, k.Reason))
-		}
-		return fmt.Errorf("%s is suspended, but her tokens may work for up to an hour in %s: "+
-			"the leader keeps trying, and repeating this command checks again", who, strings.Join(lines, ", "))
+	if err := checkSuspended(who, result); err != nil {
+		return err
 	}
-	deleted := "deleted " + format.Plural(result.DeletedAccounts, "service account")
-	if result.DeletedAccounts == 0 {
-		deleted = "found no service account of hers: if you expected one, check the spelling"
-	}
-	fields := kit.Fields{"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts, "subjects": kit.OrEmpty(result.Subjects)}
-	f.Done(cmd, fields, "%s is suspended; %s", who, deleted)
+	f.Done(cmd, fields, "%s is suspended; %s", who, suspensionSummary(result))
 	return nil
+}
+
+func (f *personFlags) printWhatOutlasts(cmd *cobra.Command, result wire.SuspensionResult) {
+	for _, t := range result.Tokens {
+		kit.Warn(cmd, fmt.Sprintf("the %s token %s, created by %s, outlasts the suspension: keysteward tokens revoke %s",
+			t.Role, t.Name, t.CreatedBy, t.ID))
+	}
+	if f.Quiet {
+		return
+	}
+	note := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(text)) }
+	for _, d := range result.Downloads {
+		note("keys and other users' kubeconfigs outlast the suspension; see what she downloaded: " +
+			"keysteward audit list --action " + d.Action + " --caller " + shellWord(d.Caller))
+	}
+	for _, subject := range result.Subjects {
+		kept := "any role"
+		if !slices.Contains(result.Suspension.Subjects, subject) {
+			kept = "her clouds and any role"
+		}
+		note("to end " + kept + " under another address too: keysteward people suspend " + shellWord(subjectPrefix+subject))
+	}
+}
+
+// checkSuspended returns an error if the person may still have access.
+func checkSuspended(who string, result wire.SuspensionResult) error {
+	var clusters []string
+	for _, k := range result.Pending {
+		clusters = append(clusters, fmt.Sprintf("%s/%s (%s)", k.Provider, k.Cluster, k.Reason))
+	}
+	pending := ""
+	if len(clusters) > 0 {
+		pending = "her tokens may work for up to an hour in " + strings.Join(clusters, ", ") +
+			": the leader keeps trying, and repeating this command checks again"
+	}
+	switch gaps := strings.Join(result.Gaps, "; "); {
+	case gaps != "":
+		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s", who, joined("; ", gaps, pending))
+	case pending != "":
+		return fmt.Errorf("%s is suspended, but %s", who, pending)
+	}
+	return nil
+}
+
+func suspensionSummary(result wire.SuspensionResult) string {
+	text := "found no service account of hers: if you expected one, check the spelling"
+	if result.DeletedAccounts > 0 {
+		text = "deleted " + format.Plural(result.DeletedAccounts, "service account")
+	} else if len(result.Subjects) > 0 {
+		text = "no service account of hers is left"
+	}
+	if len(result.Tokens) > 0 {
+		text += "; not revoked: " + format.Plural(len(result.Tokens), "access token")
+	}
+	return text
 }
 
 func resumePersonCommand(a *kit.App) *cobra.Command {
@@ -109,8 +165,10 @@ func resumePersonCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [ADDRESS]",
 		Short: "Lift a person's suspension",
-		Long: `Lift a person's suspension. Her sessions that have not ended work again: if one was stolen,
-first wait for the servers' --session-duration.
+		Long: `Lift a person's suspension, also for the subjects that it has found. She must sign in again.
+If her computer was stolen, first end its session at the OIDC provider.
+
+Below feature level 10, her earlier sessions work again until --session-duration ends them.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward people resume alice@example.org",
@@ -129,8 +187,34 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 	if err != nil {
 		return err
 	}
-	f.Done(cmd, kit.Fields{"suspension": lifted}, "the suspension of %s is lifted", personText(lifted))
+	warnOfOtherSuspensions(ctx, cmd, c, lifted)
+	sessions := "she must sign in again"
+	if !lifted.SessionsEnded {
+		sessions = "her earlier sessions work again, because the cluster is below feature level 10"
+	}
+	f.Done(cmd, kit.Fields{"suspension": lifted}, "the suspension of %s is lifted; %s", personText(lifted), sessions)
 	return nil
+}
+
+func warnOfOtherSuspensions(ctx context.Context, cmd *cobra.Command, c *client.Client, lifted wire.Suspension) {
+	list, err := c.Suspensions(ctx)
+	if err != nil {
+		kit.Warn(cmd, "she may have further suspensions: "+err.Error())
+	}
+	hers := namesInSuspension(lifted)
+	for _, s := range list {
+		if slices.ContainsFunc(namesInSuspension(s), func(name string) bool { return slices.Contains(hers, name) }) {
+			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shellWord(personText(s)))
+		}
+	}
+}
+
+func namesInSuspension(s wire.Suspension) []string {
+	names := []string{personText(s)}
+	for _, subject := range s.Subjects {
+		names = append(names, subjectPrefix+subject)
+	}
+	return names
 }
 
 func listSuspendedCommand(a *kit.App) *cobra.Command {
@@ -141,14 +225,17 @@ func listSuspendedCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err = kit.Named(list, args, "suspension", func(s wire.Suspension) []string { return []string{personText(s)} })
+			if len(args) > 0 && !strings.HasPrefix(args[0], subjectPrefix) {
+				args = []string{strings.ToLower(args[0])}
+			}
+			list, err = kit.Named(list, args, "suspension", namesInSuspension)
 			if err != nil {
 				return err
 			}
 			return l.Print(cmd.OutOrStdout(), wire.Suspensions{Suspensions: list}, func(g *kit.Grid) {
-				g.Header("PERSON", "SINCE", "BY", "REASON")
+				g.Header("PERSON", "SINCE", "BY", "REASON", "SUBJECTS")
 				for _, s := range list {
-					g.Row(personText(s), s.Since.UTC().Format(time.RFC3339), s.By, s.Reason)
+					g.Row(personText(s), s.Since.UTC().Format(time.RFC3339), s.By, s.Reason, strings.Join(s.Subjects, ","))
 				}
 				g.Note("%s", format.Plural(len(list), "suspension"))
 			})

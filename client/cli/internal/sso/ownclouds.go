@@ -24,9 +24,11 @@ func RequireClouds(own wire.OwnClouds) error {
 	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one; %s", own.Contact, own.Email, AfterJoining)
 }
 
-// WarnOfOmittedGroups tells a person how to get a cloud that her session has no room for.
+// WarnOfOmittedGroups tells a person how to get a cloud that her session lacks.
 func WarnOfOmittedGroups(cmd *cobra.Command, own wire.OwnClouds) {
-	if own.OmittedGroups > 0 {
+	if own.Incomplete {
+		kit.Warn(cmd, "the identity provider failed to give your groups or your address: if a cloud is missing, run keysteward login again")
+	} else if own.OmittedGroups > 0 {
 		kit.Warn(cmd, fmt.Sprintf("%d of your groups did not fit into your session: to get a missing cloud, "+
 			"run keysteward login --prefer-cloud PROJECT/CLOUD", own.OmittedGroups))
 	}

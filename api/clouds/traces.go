@@ -1,0 +1,86 @@
+package clouds
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// addressMemory is how long an audit record ties an address to a subject. Addresses pass to other people.
+const addressMemory = 31 * 24 * time.Hour
+
+// disclosingActions are the audit actions whose caller got a secret.
+var disclosingActions = []string{"kubeconfig.disclose", "key.disclose", "key.export"}
+
+func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
+
+// recordedSubjects returns the subjects that the audit log has recently shown under an address.
+func recordedSubjects(v *fsm.View, email string) (subjects []string) {
+	for a := range v.Audit(0) {
+		subject := access.SubjectOf(a.GetCaller())
+		if subject != "" && sameAddress(email, a.GetCaller().GetName()) && ageOf(a) < addressMemory {
+			subjects = withSubject(subjects, subject)
+		}
+	}
+	return subjects
+}
+
+// traces is what the audit log says about a suspended person.
+type traces struct {
+	// names are all that she had as a caller, in lower case.
+	names     map[string]bool
+	downloads []wire.PersonDownloads
+	// renamed has her subjects that can have a session which no suspension names. keepsRole has those that are more than a user there.
+	renamed, keepsRole map[string]bool
+}
+
+func findTraces(v *fsm.View, p wire.Person, subjects []string) *traces {
+	t := &traces{names: make(map[string]bool), renamed: make(map[string]bool), keepsRole: make(map[string]bool)}
+	t.names[strings.ToLower(cmp.Or(p.Email, p.Subject))] = true
+	for a := range v.Audit(0) {
+		subject := access.SubjectOf(a.GetCaller())
+		isHers := subject != "" && (subject == p.Subject || slices.Contains(subjects, subject))
+		if !isHers {
+			continue
+		}
+		name := a.GetCaller().GetName()
+		t.names[strings.ToLower(name)] = true
+		if ageOf(a) < longestSession && !v.SuspensionNames(name, subject) {
+			t.renamed[subject] = true
+			t.keepsRole[subject] = t.keepsRole[subject] || a.GetCaller().GetRole() != string(access.RoleUser)
+		}
+	}
+	for a := range v.Audit(0) {
+		if slices.Contains(disclosingActions, a.GetAction()) && t.isNamed(a.GetCaller().GetName()) {
+			t.addDownloads(wire.PersonDownloads{Caller: a.GetCaller().GetName(), Action: a.GetAction()})
+		}
+	}
+	return t
+}
+
+func (t *traces) isNamed(name string) bool { return t.names[strings.ToLower(name)] }
+
+func (t *traces) addDownloads(d wire.PersonDownloads) {
+	if !slices.Contains(t.downloads, d) {
+		t.downloads = append(t.downloads, d)
+	}
+}
+
+// tokens returns the access tokens that have one of her names, or that a caller with such a name has created.
+func (t *traces) tokens(v *fsm.View) (list []wire.PersonToken) {
+	now := failpoint.Now().UnixMilli()
+	for token := range v.Tokens("") {
+		expired := token.GetExpiresWallMs() != 0 && token.GetExpiresWallMs() <= now
+		if !expired && (t.isNamed(token.GetName()) || t.isNamed(token.GetCreatedBy())) {
+			list = append(list, wire.PersonToken{ID: token.GetId(), Name: token.GetName(), Role: token.GetRole(), CreatedBy: token.GetCreatedBy()})
+		}
+	}
+	return list
+}

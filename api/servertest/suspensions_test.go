@@ -1,0 +1,124 @@
+package servertest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds"
+)
+
+func (h *harness) liftSuspension(body string) wire.Suspension {
+	h.Helper()
+	return read[wire.Suspension](h.T, h.do(access.RoleAdmin, http.MethodPost, "/v1/suspensions/lift", body))
+}
+
+func TestSuspensionEndsSessionsUnderAFormerAddressForGood(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	nina := member("nina", "team-web")
+	laptop := h.browserOf(nina)
+	nina.Email = "Nina.O'Neill@example.org"
+	desk := h.browserOf(nina)
+	omar := h.browserOf(member("omar", "team-web"))
+	sessions := []requestOption{laptop, bearing(h.commandLineOf(laptop)), desk, bearing(h.commandLineOf(desk))}
+	requireAll := func(status int) {
+		for _, session := range sessions {
+			require.Equal(t, status, h.kubeconfig(ofR1, session).Code)
+		}
+		require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, omar).Code)
+	}
+	requireAll(http.StatusOK)
+	code := h.codeOf(desk)
+	shown := fmt.Sprintf(`{"email":%q}`, read[wire.Session](t, h.get("/v1/session", desk)).Name)
+
+	require.Empty(t, h.suspend(shown).Gaps)
+	requireAll(http.StatusForbidden)
+	require.True(t, read[wire.OwnClouds](t, h.get("/v1/session/clouds", laptop)).Clouds[0].Inactive)
+	require.Contains(t, h.do("", http.MethodGet, "/my-clouds", "", desk, header("Accept", browser)).Body.String(), "ask &lt;the desk&gt;")
+	require.Contains(t, h.pageText("/ui/clouds?q=id-nina"), "(subject id-nina)")
+
+	require.True(t, h.liftSuspension(shown).SessionsEnded)
+	requireAll(http.StatusUnauthorized)
+	require.Equal(t, http.StatusUnauthorized, h.redeem(code, codeVerifier).Code)
+	sessions = []requestOption{h.browserOf(nina), bearing(h.commandLineOf(h.browserOf(nina)))}
+	requireAll(http.StatusOK)
+	h.suspend(`{"subject":"id-nina"}`)
+	h.liftSuspension(`{"subject":"id-nina"}`)
+	requireAll(http.StatusUnauthorized)
+}
+
+func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
+	t.Parallel()
+	h, clusters := cloudWithTeam(t)
+	kim := h.browserOf(person("kim", "admin"))
+	holders := []clouds.Person{{Subject: "id-kim", Email: "nina@example.org"}, {Subject: "in\nvalid", Email: "nina@example.org"}}
+	clusters.sweeps = []clouds.Sweep{{Holders: holders}}
+	const nina = `{"email":"nina@example.org"}`
+	require.Equal(t, []string{"id-kim"}, h.suspend(nina).Suspension.Subjects)
+	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, kim).Code)
+	require.Contains(t, h.suspend(nina).Gaps[0], `"id-kim" has used a role under another name`)
+	h.suspend(`{"subject":"id-kim"}`)
+	require.Empty(t, h.suspend(nina).Gaps)
+
+	for i := range 100 {
+		clusters.sweeps[0].Holders = append(clusters.sweeps[0].Holders, clouds.Person{Subject: fmt.Sprint(i), Email: "nina@example.org"})
+	}
+	result := h.suspend(nina)
+	require.Len(t, result.Suspension.Subjects, fsm.MaxFoundSubjects)
+	require.Contains(t, result.Gaps[0], "could not be stored")
+}
+
+func TestSuspensionSaysWhatItCannotDoBeforeTheUpgrade(t *testing.T) {
+	t.Parallel()
+	holders := []clouds.Person{{Subject: "1", Email: "new@x"}, {Subject: "1", Email: "old@x"}, {Subject: "2", Email: "same@x"}}
+	h := newHarness(t, func(c *api.Config) { c.Clusters = &teamClusters{sweeps: []clouds.Sweep{{Holders: holders}}} })
+	raise := &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: raise}})
+	require.Empty(t, h.suspend(`{"email":"same@x"}`).Gaps)
+	require.False(t, h.liftSuspension(`{"email":"same@x"}`).SessionsEnded)
+	require.Contains(t, h.suspend(`{"email":"new@x"}`).Gaps[0], `"1" could not be stored`)
+	h.node.RaiseFeatureLevel()
+	require.Empty(t, h.suspend(`{"email":"new@x"}`).Gaps)
+}
+
+func TestSuspendingAnAddressIsNoSuccessIfPeopleHaveNone(t *testing.T) {
+	t.Parallel()
+	h, clusters := cloudWithTeam(t)
+	const nina = `{"email":"nina@example.org"}`
+	namedBySubject := h.browserOf(access.User{Subject: "Nina@example.org", Groups: []string{"admin"}})
+	require.Empty(t, h.suspend(nina).Gaps)
+	require.Equal(t, http.StatusForbidden, h.get("/v1/session", namedBySubject).Code)
+	clusters.sweeps = []clouds.Sweep{{Holders: []clouds.Person{{Subject: "7"}}}}
+	require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+	clusters.sweeps = nil
+	h.get("/v1/session", h.browserOf(access.User{Subject: "7", Groups: []string{"admin"}}))
+	require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+	require.Empty(t, h.suspend(`{"subject":"7"}`).Gaps)
+}
+
+func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	h.kubeconfig(ofR1, h.browserOf(person("Kim", "admin")))
+	h.kubeconfig(ofR1, h.browserOf(person("lee", "admin")))
+	for name, by := range map[string]string{"ci": "KIM@example.org", "kim@example.org": "root", "other": "lee@example.org"} {
+		hash := sha256.Sum256([]byte(name))
+		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Name: name, Role: "admin", Sha256: hash[:]}}
+		h.node.Must(&fsmpb.Command{Caller: &fsmpb.Caller{Name: by}, Body: &fsmpb.Command_CreateToken{CreateToken: create}})
+	}
+	for _, body := range []string{`{"subject":"id-Kim"}`, `{"email":"kim@example.org"}`} {
+		result := h.suspend(body)
+		require.Len(t, result.Tokens, 2)
+		require.NotContains(t, fmt.Sprint(result.Tokens), "other")
+		require.Equal(t, []wire.PersonDownloads{{Caller: "Kim@example.org", Action: "kubeconfig.disclose"}}, result.Downloads)
+	}
+}
