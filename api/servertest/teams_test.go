@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -50,6 +51,7 @@ func (k *teamClusters) SweepSuspendedAfter(_ context.Context, _ *fsm.View, note 
 func cloudWithTeam(t *testing.T) (*harness, *teamClusters) {
 	t.Helper()
 	h := cloudWithPeople(t)
+	h.node.Clock = func() int64 { return time.Now().UnixMilli() }
 	clusters := &teamClusters{}
 	h.change(func(c *api.Config) { c.Clusters = clusters })
 	require.Equal(t, http.StatusOK,
