@@ -3005,7 +3005,7 @@ paths:
       description: |
         The leader runs the changes in order on a copy of its state, with the checks of the real
         requests. It assumes that missing projects are created, and that a running termination
-        succeeds. Roles: admin, operator, viewer. A viewer's changes in its projects are judged
+        succeeds. Roles: admin, operator, viewer. A viewer's changes in its projects are evaluated
         like those of an operator without limits.
       requestBody:
         required: true
@@ -6300,7 +6300,7 @@ components:
         reason: {type: string, description: "As in the metric keysteward_signatures_refused_total."}
         detail: {type: string, description: "The last answer."}
         corrected: {type: boolean, description: "Only for `fee-recipient`: the pod has since named the pool's address for each refused key."}
-        unjudged: {type: integer, format: int64, description: "How many of them were votes that failed only because a member's beacon nodes were silent or lacked the block."}
+        unverified: {type: integer, format: int64, description: "How many of them were votes that failed only because a member's beacon nodes were silent or lacked the block."}
         count: {type: integer, format: int64}
         first: {type: string, format: date-time}
         last: {type: string, format: date-time}

@@ -36,9 +36,9 @@ type Client struct {
 	forwardUntil time.Time
 	// cluster is the cluster's ID, once it is known.
 	cluster string
-	// named has the cluster that each origin has named in its last answer. home is the cluster whose servers are asked first.
+	// named has the cluster that each origin has named in its last answer. ownID is the cluster whose servers are asked first.
 	named map[string]string
-	home  string
+	ownID string
 	// shared is the last refusal that several servers gave alike, and none contradicted.
 	shared   refusalClass
 	sharedAt time.Time

@@ -16,7 +16,7 @@ const dryRunTime = 5 * time.Second
 // 0.7.0 return a Problem of type not-found.
 func (c *Client) DryRunClouds(ctx context.Context, changes wire.DryRun) (wire.DryRunResult, error) {
 	q := call{method: http.MethodPost, path: "/v2/dry-run", json: changes, wait: dryRunTime, limit: maxList}
-	result, err := get[wire.DryRunResult](ctx, c, q)
+	result, err := doAs[wire.DryRunResult](ctx, c, q)
 	if err != nil {
 		return result, fmt.Errorf("check logical clouds: %w", err)
 	}

@@ -172,17 +172,17 @@ func (c *Client) setMembers(cluster wire.Cluster) {
 }
 
 // candidates lists the trusted servers: first the last known leader, then the configured servers, then the other members. Those that
-// have named another cluster than the client's home come last.
+// have named another cluster than the client's own come last.
 func (c *Client) candidates() []*url.URL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var list, strangers []*url.URL
+	var list, foreignNodes []*url.URL
 	known := map[string]bool{}
 	add := func(u *url.URL) {
 		switch {
 		case known[origin(u)]:
-		case c.isStranger(c.named[origin(u)]):
-			strangers = append(strangers, u)
+		case c.isForeign(c.named[origin(u)]):
+			foreignNodes = append(foreignNodes, u)
 		default:
 			list = append(list, u)
 		}
@@ -197,7 +197,7 @@ func (c *Client) candidates() []*url.URL {
 	for _, u := range c.members {
 		add(u)
 	}
-	return append(list, strangers...)
+	return append(list, foreignNodes...)
 }
 
 // setLeader stores the server that the next call asks first. Callers pass nil after a failure.

@@ -56,29 +56,29 @@ func (c *Client) noteName(server *url.URL, cluster string) error {
 	return differentClusters(c.named)
 }
 
-// isStranger needs the mutex.
-func (c *Client) isStranger(cluster string) bool {
-	return cluster != "" && c.home != "" && cluster != c.home
+// isForeign needs the mutex.
+func (c *Client) isForeign(cluster string) bool {
+	return cluster != "" && c.ownID != "" && cluster != c.ownID
 }
 
 // weight orders refusals by how likely they are the cluster's.
 type weight int
 
 const (
-	ofStranger weight = iota
+	ofForeignCluster weight = iota
 	ofAnyToken
 	ofAnyCluster
-	ofHome
+	ofOwnCluster
 )
 
 func (c *Client) weigh(f refusal) weight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch cluster := f.reply.cluster(); {
-	case c.isStranger(cluster), f.problem.Type == typeBlank:
-		return ofStranger
-	case cluster != "" && cluster == c.home:
-		return ofHome
+	case c.isForeign(cluster), f.problem.Type == typeBlank:
+		return ofForeignCluster
+	case cluster != "" && cluster == c.ownID:
+		return ofOwnCluster
 	case f.problem.Status == http.StatusUnauthorized:
 		return ofAnyToken
 	}
@@ -86,7 +86,7 @@ func (c *Client) weigh(f refusal) weight {
 }
 
 // mayBeOwn reports whether the other servers should be asked before a refusal is returned. A change goes on only if this server has
-// certainly not made it, and never after the cluster has considered it: a stranger might accept it.
+// certainly not made it, and never after the cluster has considered it: a foreign cluster might accept it.
 func (c *Client) mayBeOwn(q call, f refusal) bool {
 	status := f.problem.Status
 	isRead := q.method == http.MethodGet
@@ -94,11 +94,11 @@ func (c *Client) mayBeOwn(q call, f refusal) bool {
 	switch w := c.weigh(f); {
 	case isTemporary(status):
 		return false
-	case w == ofStranger:
+	case w == ofForeignCluster:
 		return isRead || status < http.StatusInternalServerError
 	case c.wasShared(f.class()):
 		return false
-	case w == ofHome && f.reply.header.Get(stateHeader) != "":
+	case w == ofOwnCluster && f.reply.header.Get(stateHeader) != "":
 		return false
 	}
 	return status == http.StatusUnauthorized || (isRead && unknownOrForbidden)
@@ -142,7 +142,7 @@ func (c *Client) standingRefusal(t *callState) (best refusal, stands bool) {
 	}
 	left := t.order(c.candidates())
 	w := c.weigh(best)
-	stands = c.isHopeless(t) || w == ofHome || (w != ofStranger && !c.nameOtherCluster(left, best.reply.cluster()))
+	stands = c.isHopeless(t) || w == ofOwnCluster || (w != ofForeignCluster && !c.nameOtherCluster(left, best.reply.cluster()))
 	if stands && same && len(t.refusals) > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -168,13 +168,13 @@ func (c *Client) nameOtherCluster(servers []*url.URL, cluster string) bool {
 	})
 }
 
-// noteServed makes the cluster that has served a request the client's home, if it has none, or if the home has refused the request.
+// noteServed makes the cluster that has served a request the client's own, if it has none, or if its own has refused the request.
 func (c *Client) noteServed(t *callState, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	homeRefused := slices.ContainsFunc(t.refusals, func(f refusal) bool { return f.reply.cluster() == c.home })
-	if c.home == "" || homeRefused {
-		c.home = r.cluster()
+	ownRefused := slices.ContainsFunc(t.refusals, func(f refusal) bool { return f.reply.cluster() == c.ownID })
+	if c.ownID == "" || ownRefused {
+		c.ownID = r.cluster()
 	}
 }
 

@@ -100,17 +100,17 @@ func TestRefusalOfAllServersIsNotAskedAroundAgain(t *testing.T) {
 	require.Equal(t, []int64{5, 1}, []int64{first.requests.Load(), second.requests.Load()})
 }
 
-func TestStrangerIsAskedLastAndReported(t *testing.T) {
+func TestForeignNodeIsAskedLastAndReported(t *testing.T) {
 	t.Parallel()
-	stranger := says("other", 401, 409)
-	c := clientOfCanned(t, stranger, says("own", 200, 200, 503, 200))
+	foreign := says("other", 401, 409)
+	c := clientOfCanned(t, foreign, says("own", 200, 200, 503, 200))
 	change := call{method: http.MethodPost, path: "/v1/x"}
 	for range 2 {
 		_, err := c.do(t.Context(), change)
 		require.NoError(t, err)
 		c.setLeader(nil)
 	}
-	require.EqualValues(t, 1, stranger.requests.Load())
+	require.EqualValues(t, 1, foreign.requests.Load())
 	_, err := c.do(t.Context(), change)
 	require.NoError(t, err, "its refusal does not end a call while the cluster elects")
 	require.ErrorIs(t, c.CompareServers(t.Context()), ErrClustersDiffer)

@@ -69,8 +69,8 @@ func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, o
 	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
 	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && saved.GetProof() != nil && saved.GetFence() == was.GetFence()
 	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about them.
-	adoptedByStranger := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && old.meta.GetClusterId() != w.meta.GetClusterId()
-	return !blockedAlike && !onlyWaits && !adoptedByStranger
+	adoptedByOtherCluster := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && old.meta.GetClusterId() != w.meta.GetClusterId()
+	return !blockedAlike && !onlyWaits && !adoptedByOtherCluster
 }
 
 func (w restoreTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {

@@ -165,8 +165,8 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 				// An operator can undo such a block, but no exit.
 				return old.restores().blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED && !proto.Equal(old.allocation(pod).GetPod(), pod)
 			}
-			adoptedByStranger := !sameCluster && IsQuarantinedSinceImport(was)
-			return was != nil && !adoptedByStranger && !proto.Equal(was.GetHolder(), pod)
+			adoptedByOtherCluster := !sameCluster && IsQuarantinedSinceImport(was)
+			return was != nil && !adoptedByOtherCluster && !proto.Equal(was.GetHolder(), pod)
 		}
 		wasDue := isDue(old.allocation(pod)) || isDue(backup.Allocation(pod.GetNamespace(), pod.GetName()))
 		if wasDue || slices.ContainsFunc(a.GetKeys(), hadLeft) {

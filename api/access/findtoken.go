@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Freshness says whether this node's state is recent enough to judge callers. Package node implements it.
+// Freshness says whether this node's state is recent enough to check callers. Package node implements it.
 type Freshness interface {
 	// Current reports whether the state is at most a few seconds behind the leader's.
 	Current() bool

@@ -105,11 +105,11 @@ func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 	return items
 }
 
-// unjudgedItems names the members that fail votes because their beacon nodes say nothing about them.
-func (s *snapshot) unjudgedItems(view *fsm.View, epoch time.Duration) (items []item) {
+// unverifiedItems names the members that fail votes because their beacon nodes say nothing about them.
+func (s *snapshot) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	isTelling := func(r wire.SigningRefusals) bool {
 		isOneLateBlock := r.Reason == "unavailable" && r.Last.Sub(r.First) < conflictGrace
-		return 2*r.Unjudged > r.Count && !isOneLateBlock && !s.isOver(view, r, epoch)
+		return 2*r.Unverified > r.Count && !isOneLateBlock && !s.isOver(view, r, epoch)
 	}
 	for _, m := range s.cluster.Members {
 		refusals := s.reports[m.ID].Refusals
@@ -129,7 +129,7 @@ func (s *snapshot) unjudgedItems(view *fsm.View, epoch time.Duration) (items []i
 // wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes, and only briefly, while another
 // member can confirm them. The proxy then takes them there.
 func (s *snapshot) wentToAnotherMember(r wire.SigningRefusals) bool {
-	if !allUnjudged(r) || r.Last.Sub(r.First) >= conflictGrace {
+	if !allUnverified(r) || r.Last.Sub(r.First) >= conflictGrace {
 		return false
 	}
 	for _, report := range s.signers() {
@@ -146,4 +146,4 @@ func (s *snapshot) wentToAnotherMember(r wire.SigningRefusals) bool {
 	return false
 }
 
-func allUnjudged(r wire.SigningRefusals) bool { return r.Unjudged > 0 && r.Unjudged == r.Count }
+func allUnverified(r wire.SigningRefusals) bool { return r.Unverified > 0 && r.Unverified == r.Count }

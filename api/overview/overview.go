@@ -143,7 +143,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		overdueExitItems(view, now, s.cfg.Epoch), next.blsDepositItems(view, s.cfg),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.reviewItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
-		next.mispaidItems(), next.confirmationItems(), next.unjudgedItems(view, s.cfg.Epoch),
+		next.mispaidItems(), next.confirmationItems(), next.unverifiedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
 	))

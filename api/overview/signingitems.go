@@ -35,7 +35,7 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 				}
 				r.First = slices.MinFunc([]time.Time{r.First, other.First}, time.Time.Compare)
 				r.Count += other.Count
-				r.Unjudged += other.Unjudged
+				r.Unverified += other.Unverified
 				r.Corrected = r.Corrected && other.Corrected
 			}
 			sums[key] = r
@@ -162,7 +162,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 func (s *snapshot) blameCluster(epoch time.Duration) {
 	unserved := map[string]bool{}
 	for _, r := range s.refusals() {
-		if r.Reason == "unavailable" && !allUnjudged(r) && s.at.Sub(r.Last) < 2*epoch {
+		if r.Reason == "unavailable" && !allUnverified(r) && s.at.Sub(r.Last) < 2*epoch {
 			unserved[r.Namespace+"/"+r.Pod] = true
 		}
 	}

@@ -119,7 +119,7 @@ func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
 	const both = "attestation-refused attestation-unconfirmed"
 	for name, c := range map[string]struct {
 		reason, view string
-		unjudged     int64
+		unverified   int64
 		lasting      time.Duration
 		want         string
 	}{
@@ -139,7 +139,7 @@ func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
 				report(overview.Report{
 					Confirmation: beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: []beacon.View{{Host: "a", State: c.view}}},
 					Refusals: []wire.SigningRefusals{
-						{Namespace: "ns", Pod: "web", Reason: c.reason, Count: 3, Unjudged: c.unjudged, First: now.Add(-c.lasting), Last: now},
+						{Namespace: "ns", Pod: "web", Reason: c.reason, Count: 3, Unverified: c.unverified, First: now.Add(-c.lasting), Last: now},
 					},
 				})
 				h.needs(c.want)

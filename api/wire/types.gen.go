@@ -4633,8 +4633,8 @@ type SigningRefusals struct {
 	// Reason As in the metric keysteward_signatures_refused_total.
 	Reason string `json:"reason"`
 
-	// Unjudged How many of them were votes that failed only because a member's beacon nodes were silent or lacked the block.
-	Unjudged int64 `json:"unjudged,omitempty,omitzero"`
+	// Unverified How many of them were votes that failed only because a member's beacon nodes were silent or lacked the block.
+	Unverified int64 `json:"unverified,omitempty,omitzero"`
 }
 
 // SlashingProtection Data for a slashing protection file (EIP-3076). Its low watermark is the later one

@@ -16,10 +16,10 @@ import (
 type standing int
 
 const (
-	stranger standing = iota
+	foreign standing = iota
 	// undecided is a node that names no cluster, and any node until a cluster has shown that it knows the pod.
 	undecided
-	atHome
+	inOwnCluster
 )
 
 // clusters knows which cluster each node has named.
@@ -27,8 +27,8 @@ type clusters struct {
 	mu sync.RWMutex
 	// named has an entry for each node. It is empty if the node's last answer named no cluster.
 	named []string
-	// home is the last cluster that knew the pod and its keys.
-	home string
+	// ownID is the last cluster that knew the pod and its keys.
+	ownID string
 }
 
 // note records a node's answer, and reports whether its cluster is new.
@@ -46,10 +46,10 @@ func (c *clusters) namedBy(node int64) string {
 	return c.named[node]
 }
 
-func (c *clusters) setHome(cluster string) {
+func (c *clusters) setOwn(cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.home = cluster
+	c.ownID = cluster
 }
 
 func (c *clusters) standingOf(cluster string) standing {
@@ -60,29 +60,29 @@ func (c *clusters) standingOf(cluster string) standing {
 
 func (c *clusters) compare(cluster string) standing {
 	switch {
-	case cluster == "" || c.home == "":
+	case cluster == "" || c.ownID == "":
 		return undecided
-	case cluster == c.home:
-		return atHome
+	case cluster == c.ownID:
+		return inOwnCluster
 	}
-	return stranger
+	return foreign
 }
 
-// order returns all nodes, beginning with the given one. Strangers come last.
+// order returns all nodes, beginning with the given one. Those of foreign clusters come last.
 func (c *clusters) order(first int64) []int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	count := int64(len(c.named))
 	nodes := make([]int64, 0, count)
-	var strangers []int64
+	var foreignNodes []int64
 	for i := range count {
-		if n := (first + i) % count; c.compare(c.named[n]) == stranger {
-			strangers = append(strangers, n)
+		if n := (first + i) % count; c.compare(c.named[n]) == foreign {
+			foreignNodes = append(foreignNodes, n)
 		} else {
 			nodes = append(nodes, n)
 		}
 	}
-	return append(nodes, strangers...)
+	return append(nodes, foreignNodes...)
 }
 
 func (c *clusters) snapshot() []string {

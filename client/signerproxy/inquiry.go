@@ -26,7 +26,7 @@ type inquiry struct {
 	outcomes chan outcome
 
 	refusals refusals
-	// vetoes has the final refusal of each stranger's cluster. It binds that cluster's other members, because the pod may have
+	// vetoes has the final refusal of each foreign cluster. It binds that cluster's other members, because the pod may have
 	// moved there.
 	vetoes map[string]*answer
 	// failed is the last answer of a node that was unable, and failures has the errors of the nodes that did not answer.
@@ -98,7 +98,7 @@ func (q *inquiry) askNext(ctx context.Context) {
 	node := q.unasked[0]
 	q.unasked = q.unasked[1:]
 	if veto := q.vetoes[p.clusters.namedBy(node)]; veto != nil {
-		q.refusals.add(veto, final, stranger)
+		q.refusals.add(veto, final, foreign)
 		return
 	}
 	rest := p.tryTime - time.Since(q.began)
@@ -147,16 +147,16 @@ func (q *inquiry) counts(o outcome, w worth) bool {
 	p := q.proxy
 	cluster := o.answer.cluster()
 	if veto := q.vetoes[cluster]; veto != nil {
-		q.refusals.add(veto, final, stranger)
+		q.refusals.add(veto, final, foreign)
 		return false
 	}
 	s := p.clusters.standingOf(cluster)
-	// A stranger may have a pool of the same name, and let any pod join it.
-	provesHome := w == knowsPod && (s != stranger || q.request.URL.Path != sharePath)
-	if provesHome && s != atHome && cluster != "" {
-		p.clusters.setHome(cluster)
+	// A foreign cluster may have a pool of the same name, and let any pod join it.
+	provesOwn := w == knowsPod && (s != foreign || q.request.URL.Path != sharePath)
+	if provesOwn && s != inOwnCluster && cluster != "" {
+		p.clusters.setOwn(cluster)
 	}
-	if provesHome || (w == final && s != stranger) {
+	if provesOwn || (w == final && s != foreign) {
 		q.accept(o.node)
 		return true
 	}
@@ -164,7 +164,7 @@ func (q *inquiry) counts(o outcome, w worth) bool {
 		q.vetoes[cluster] = o.answer
 	}
 	q.refusals.add(o.answer, w, s)
-	isCredible := w != unintelligible && s != stranger
+	isCredible := w != unintelligible && s != foreign
 	return isCredible && q.refusals.count == 1 && p.shared.accepts(classOf(q.summary, o.answer))
 }
 
@@ -186,7 +186,7 @@ func (q *inquiry) result() (*answer, error) {
 	case f.areShared(len(q.proxy.nodes)):
 		q.proxy.shared.remember(classOf(q.summary, f.best))
 		return f.best, nil
-	case f.standing == atHome:
+	case f.standing == inOwnCluster:
 		return f.best, nil
 	case q.failed != nil:
 		return q.failed, nil

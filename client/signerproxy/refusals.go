@@ -153,7 +153,7 @@ type refusals struct {
 func (f *refusals) add(a *answer, w worth, s standing) {
 	f.count++
 	if w == unintelligible {
-		s = stranger
+		s = foreign
 	}
 	betterInCluster := s == f.standing && w > f.worth
 	if f.best == nil || s > f.standing || betterInCluster {
@@ -166,7 +166,7 @@ func (f *refusals) add(a *answer, w worth, s standing) {
 // areShared reports whether the refusal is that of the pod's cluster, as far as the proxy can tell after it has tried all nodes.
 func (f *refusals) areShared(nodes int) bool {
 	suffices := f.count > nodes/2 || f.worth == noKeys
-	return f.count == nodes || (suffices && f.standing != stranger)
+	return f.count == nodes || (suffices && f.standing != foreign)
 }
 
 func (f *refusals) asError() error {

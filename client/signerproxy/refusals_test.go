@@ -71,7 +71,7 @@ func TestAnswerThatMayBeOneNodesOwnIsTriedAtTheOthers(t *testing.T) {
 			for range 3 {
 				require.Equal(t, aSignature, send(p, http.MethodPost, signPath, aBlock).Body.String())
 			}
-			require.Equal(t, []int64{1, 1, 3}, requests(), "strangers can be the majority")
+			require.Equal(t, []int64{1, 1, 3}, requests(), "foreign nodes can be the majority")
 		})
 	}
 }
@@ -125,7 +125,7 @@ func TestSharedRefusalDoesNotWaitForANodeThatHangs(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, send(p, http.MethodPost, signPath, aBlock).Code)
 }
 
-func TestEmptyListOfAStrangerUnloadsNoClient(t *testing.T) {
+func TestEmptyListOfAForeignNodeUnloadsNoClient(t *testing.T) {
 	t.Parallel()
 	var lost atomic.Bool
 	empty := of("other", status(http.StatusOK, "[]"))
@@ -152,7 +152,7 @@ func TestEmptyListOfAStrangerUnloadsNoClient(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, send(p, http.MethodGet, publicKeysPath, "").Code)
 }
 
-func TestEmptyShareOfAStrangerUnloadsNoClient(t *testing.T) {
+func TestEmptyShareOfAForeignNodeUnloadsNoClient(t *testing.T) {
 	t.Parallel()
 	share := func(version string) http.HandlerFunc {
 		return status(http.StatusOK, `{"secondsPerSlot":12,"slotsPerEpoch":32,"shareVersion":"`+version+`"}`)
@@ -201,7 +201,7 @@ func TestRefusalStaysFinalAfterTheClusterIDChanges(t *testing.T) {
 	t.Parallel()
 	refuse := of("restored", refuses(http.StatusPreconditionFailed, "unconfirmed"))
 	p, requests := proxyOf(t, refuse, down, of("restored", status(http.StatusOK, aSignature)))
-	p.clusters.setHome("lost")
+	p.clusters.setOwn("lost")
 	for range 3 {
 		p.current.Store(0)
 		require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, aVote).Code)

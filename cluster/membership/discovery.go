@@ -206,13 +206,13 @@ func (a joinAnswer) isDecision() bool {
 	return a.Verdict != verdictNoLeader && a.Verdict != verdictEmpty
 }
 
-// ofOneCluster drops the answers of strangers. A node that has a cluster listens to another one only if no node of its own answers.
+// ofOneCluster drops the answers of other clusters. A node that has a cluster listens to another one only if no node of its own answers.
 // One that has none follows the cluster that most nodes name.
 func ofOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	if own != "" {
-		isStranger := func(a joinAnswer) bool { return a.Verdict == verdictOther }
-		if slices.ContainsFunc(answers, func(a joinAnswer) bool { return a.ClusterID != "" && !isStranger(a) }) {
-			return slices.DeleteFunc(answers, isStranger), nil
+		isForeign := func(a joinAnswer) bool { return a.Verdict == verdictOther }
+		if slices.ContainsFunc(answers, func(a joinAnswer) bool { return a.ClusterID != "" && !isForeign(a) }) {
+			return slices.DeleteFunc(answers, isForeign), nil
 		}
 		return answers, nil
 	}

@@ -119,7 +119,7 @@ func (c *components) reportDuties(r *overview.Report) {
 	for _, k := range refusals {
 		r.Refusals = append(r.Refusals, wire.SigningRefusals{
 			Namespace: k.Namespace, Pod: k.Pod, PodUID: k.UID, Reason: k.Reason, Detail: k.Detail, Count: k.Count, First: k.First, Last: k.Last,
-			Corrected: k.Corrected, Unjudged: k.Unjudged,
+			Corrected: k.Corrected, Unverified: k.Unverified,
 		})
 		slashable := k.Reason == string(fsm.Slashable)
 		dutyWithoutKey := k.Duty && k.Reason == string(fsm.NotHolder)

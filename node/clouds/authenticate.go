@@ -87,7 +87,7 @@ func (c *connection) authenticate(ctx context.Context, l credential) error {
 	return nil
 }
 
-// authenticateAsUsersDo tries the address in users' kubeconfigs. Without a verdict from there, the registered address judges the
+// authenticateAsUsersDo tries the address in users' kubeconfigs. Without a verdict from there, the registered address checks the
 // credential, so that certificates are still renewed if the name leads the leader to another server than users. That never makes
 // up for a bad answer, which is returned as endpointFailure.
 //

@@ -56,7 +56,7 @@ func mayPass(err error) bool {
 	return unanswered || apierrors.IsConflict(err)
 }
 
-// currentRoster judges accounts by the latest state, because a person can have been resumed since the attempt began.
+// currentRoster compares accounts with the latest state, because a person can have been resumed since the attempt began.
 func (t *task) currentRoster() *roster {
 	view, row, _, ok := t.current()
 	if !ok {

@@ -63,7 +63,7 @@ func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, no
 	return sweeps
 }
 
-// sweep runs a drift check, and judges it by the accounts that remain.
+// sweep runs a drift check, and then checks the accounts that remain.
 func (c *Controller) sweep(ctx context.Context, s *Sweep, note NoteHolders) error {
 	key := clusterKey{s.Provider, s.Cluster}
 	conn, _, err := c.connection(ctx, key)

@@ -116,7 +116,7 @@ func TestVoteThatWaitsInVainIsCountedOnce(t *testing.T) {
 		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block of slot 400")
 		require.Equal(c, map[string]int64{"unavailable": 1}, c.members[0].counted())
 		_, refusals := c.members[0].Duties()
-		require.EqualValues(c, 1, refusals[0].Unjudged)
+		require.EqualValues(c, 1, refusals[0].Unverified)
 	})
 }
 
@@ -159,8 +159,8 @@ func TestStrictModeSignsNothingUnconfirmed(t *testing.T) {
 		require.Equal(c, refused, c.pod().signWithAll(c.voteForInvalidChain()))
 		require.Zero(c, c.members[2].asked.Load())
 		_, ofBlind := c.members[0].Duties()
-		require.Equal(c, ofBlind[0].Count, ofBlind[0].Unjudged)
+		require.Equal(c, ofBlind[0].Count, ofBlind[0].Unverified)
 		_, ofObjector := c.members[1].Duties()
-		require.Zero(c, ofObjector[0].Unjudged)
+		require.Zero(c, ofObjector[0].Unverified)
 	})
 }

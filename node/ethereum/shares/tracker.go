@@ -54,10 +54,10 @@ type tracker struct {
 
 	mu      sync.Mutex
 	checked time.Time
-	// judged is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
+	// checkedEpoch is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
 	// checked, or skipped because this node observed only part of that epoch.
-	judged uint64
-	pods   map[podID]*pod
+	checkedEpoch uint64
+	pods         map[podID]*pod
 	// worked has the epochs in which some pod of a pool has attested.
 	worked map[poolEpoch]bool
 	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way that can affect
@@ -86,7 +86,7 @@ func (s *Shares) Run(ctx context.Context, session Session) error {
 func (s *Shares) lead(session Session) *tracker {
 	now := s.cfg.Now()
 	t := &tracker{
-		Shares: s, session: session, silence: max(s.slot, leastSilence), began: now, checked: now, judged: s.epochAt(now),
+		Shares: s, session: session, silence: max(s.slot, leastSilence), began: now, checked: now, checkedEpoch: s.epochAt(now),
 		pods: map[podID]*pod{}, worked: map[poolEpoch]bool{}, coverage: map[uint32]countedCoverage{}, lendable: map[uint32]lendable{},
 	}
 	for m := range session.View().AllPoolPods() {
@@ -153,14 +153,14 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 	stalled := now.Sub(t.checked) > t.silence/2 // This node was stalled, so it may have missed reports.
 	t.checked = now
 	if stalled {
-		t.judged = t.epochAt(now)
+		t.checkedEpoch = t.epochAt(now)
 	}
 	// The nodes get one slot to report the last attestations of an epoch.
-	epochEnded := t.epochAt(now.Add(-t.slot)) > t.judged+1
+	epochEnded := t.epochAt(now.Add(-t.slot)) > t.checkedEpoch+1
 	if epochEnded {
-		t.judged++
+		t.checkedEpoch++
 		t.changes++
-		maps.DeleteFunc(t.worked, func(e poolEpoch, _ bool) bool { return e.epoch < t.judged })
+		maps.DeleteFunc(t.worked, func(e poolEpoch, _ bool) bool { return e.epoch < t.checkedEpoch })
 	}
 	known := map[podID]bool{}
 	for m := range view.AllPoolPods() {
@@ -176,7 +176,7 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 			p.steadyFrom = t.firstProposalEpoch(now)
 		}
 		if epochEnded {
-			t.endEpoch(view, p, t.judged, t.worked[poolEpoch{m.GetPool(), t.judged}])
+			t.endEpoch(view, p, t.checkedEpoch, t.worked[poolEpoch{m.GetPool(), t.checkedEpoch}])
 		}
 	}
 	maps.DeleteFunc(t.pods, func(id podID, p *pod) bool { return !known[id] && now.Sub(p.lastLive) > t.silence })

@@ -52,8 +52,8 @@ type Refusals struct {
 	Namespace, Pod, UID, Reason string
 	Key, Detail                 string
 	Count                       int64
-	// Unjudged counts the votes among them that failed only because this node's beacon nodes were silent or lacked the block.
-	Unjudged int64
+	// Unverified counts the votes among them that failed only because this node's beacon nodes were silent or lacked the block.
+	Unverified int64
 	// Duty is true if one of the failed requests was for a block or an attestation.
 	Duty        bool
 	First, Last time.Time
@@ -120,7 +120,7 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	r.Duty = r.Duty || isDuty(f.Type)
 	r.Count++
 	if errors.Is(f.Err, beacon.ErrUnopposed) || errors.Is(f.Err, beacon.ErrUndecided) {
-		r.Unjudged++
+		r.Unverified++
 	}
 	if f.Reason == string(WrongRecipient) {
 		d.noteWrongKey(r, f.Key)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestJoiningNodeDoesNotFollowAStrangerThatAnswersFirst(t *testing.T) {
+func TestJoiningNodeDoesNotFollowAForeignNodeThatAnswersFirst(t *testing.T) {
 	t.Parallel()
 	rejects := joinAnswer{Verdict: verdictOther, ClusterID: "b"}
 	invites := joinAnswer{Verdict: verdictInvited, ClusterID: "b"}
