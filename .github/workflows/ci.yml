@@ -43,6 +43,7 @@ jobs:
           path: |
             ~/.cache/keysteward/tools
             ~/.cache/go-build
+            ~/go/pkg/mod
           key: tools-${{ matrix.job }}-${{ hashFiles('go.mod', 'scripts/tools/**', 'cluster/test/upgrade/cluster_test.go') }}
           restore-keys: tools-${{ matrix.job }}-
       - name: Own the files, which tests write from a user namespace

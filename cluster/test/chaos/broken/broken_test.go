@@ -30,7 +30,7 @@ func TestOnlyTheExpectedResultCounts(t *testing.T) {
 		"control passes":    {control, result{exitPassed, "no violation"}, exitPassed},
 		"control fails":     {control, result{exitFailed, "1 VIOLATIONS\nmissed duty"}, exitFailed},
 	} {
-		code, _, _ := c.build.judge(c.run)
+		code, _, _ := c.build.evaluate(c.run)
 		require.Equal(t, c.want, code, name)
 	}
 }

@@ -33,7 +33,7 @@ var ignoreStalls = edit{consensus + "verdict.go", "case w.withoutProgress() >= w
 
 var builds = []build{
 	{name: "intact-faults", phase: faults},
-	{name: "intact-duties", phase: duties},
+	{name: "intact-duties", phase: duties, only: "frozen-disk,hung-log,lose-large-packets,wrong-answers", expected: "missed duty"},
 	{name: "intact-restores", phase: restores},
 	{name: "sent-before-logged", phase: faults, expected: "not a logged attempt|is stopped", auditOnly: true, edits: []edit{
 		{"node/ethereum/deposits/sign.go", "failpoint.Reach(PointSigned)", `

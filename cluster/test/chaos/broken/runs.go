@@ -41,8 +41,8 @@ func (r result) from(heading string) string {
 	return ""
 }
 
-// judge returns what a run says about the build. Unless that is final, another seed is tried.
-func (b build) judge(r result) (code int, final bool, text string) {
+// evaluate returns what a run says about the build. Unless that is final, another seed is tried.
+func (b build) evaluate(r result) (code int, final bool, text string) {
 	violations := r.from("VIOLATIONS")
 	switch {
 	case r.code == exitUnjudged:
@@ -83,7 +83,7 @@ func (r *runner) test(ctx context.Context, b build) int {
 		if seed == r.seed && (b.auditOnly || b.isControl()) {
 			duration = shortRun
 		}
-		code, final, text := b.judge(r.chaos(ctx, b, seed, duration))
+		code, final, text := b.evaluate(r.chaos(ctx, b, seed, duration))
 		fmt.Fprintf(r.out, "%s: after %.0f s, at SEED=%d: %s\n", b.name, time.Since(began).Seconds(), seed, text)
 		if final {
 			return code
@@ -98,7 +98,7 @@ func (r *runner) test(ctx context.Context, b build) int {
 func (r *runner) chaos(ctx context.Context, b build, seed uint64, duration time.Duration) result {
 	dir := r.path(b.name)
 	defer os.RemoveAll(dir)
-	// A control has an empty pattern, which matches every violation. So it also checks that --until invents none.
+	// A control also runs with --until, to check that this invents no violation. An empty pattern matches all.
 	cmd := exec.CommandContext(ctx, r.path("chaos"), //nolint:gosec // our own program
 		"--keysteward", r.path("keysteward"), "--geth", r.geth, "--dir", dir, "--phase", b.phase, "--only", b.only,
 		"--until", b.expected, "--seed", strconv.FormatUint(seed, 10), "--duration", duration.String())

@@ -41,7 +41,7 @@ var (
 	ErrUndecided = errors.New("attestation not confirmed yet")
 	// ErrAskAgain is the ErrUndecided of a vote that has not failed yet, because its caller repeats it. To get this error, the
 	// caller makes it the cause with which its context ends.
-	ErrAskAgain = fmt.Errorf("%w: the beacon nodes have not judged it", ErrUndecided)
+	ErrAskAgain = fmt.Errorf("%w: the beacon nodes have not checked it yet", ErrUndecided)
 )
 
 const (
