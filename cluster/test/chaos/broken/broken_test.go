@@ -10,7 +10,8 @@ func TestBrokenBuildsFitTheSources(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, allEdits("../../../..").Check())
 	for _, b := range builds {
-		require.Equal(t, b.isControl(), b.expected == "", "%s needs both edits and an expected violation", b.name)
+		require.True(t, b.isControl() || b.expected != "", "%s needs an expected violation", b.name)
+		require.Equal(t, b.isControl(), b.name == "intact-"+b.phase, "%s needs edits", b.name)
 	}
 }
 
