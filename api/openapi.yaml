@@ -6631,10 +6631,11 @@ components:
         suspension: {$ref: "#/components/schemas/Suspension"}
         deletedAccounts: {type: integer, description: How many service accounts this request has deleted.}
         subjects: {type: array, items: {type: string}, description: The subjects that have used the suspended address.}
-        gaps: {type: array, items: {type: string}, description: "Signs that the person can still get in, each with its remedy."}
+        renamed: {type: array, items: {type: string}, description: "The subjects that also use another address, under which they keep any role."}
+        gaps: {type: array, items: {type: string}, description: "Ways in which the person may still get in, each with its remedy."}
         tokens:
           type: array
-          description: The access tokens that have her name, or that a caller with her name has created. They stay valid.
+          description: The access tokens that have her name, or that she or such a token has created. They stay valid.
           items: {$ref: "#/components/schemas/PersonToken"}
         downloads:
           type: array

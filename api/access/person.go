@@ -46,9 +46,12 @@ func (u User) name() string {
 	return name
 }
 
+// LacksAddress reports whether the provider gave no claim "email". A subject with an @ need not be her address.
+func (u User) LacksAddress() bool { return u.Email == "" && u.UnverifiedEmail == "" }
+
 // Address returns the address that a suspension matches, or "" if there is none. Some providers have it only as the subject.
 func (u User) Address() string {
-	if u.Email+u.UnverifiedEmail == "" && strings.Contains(u.Subject, "@") {
+	if u.LacksAddress() && strings.Contains(u.Subject, "@") {
 		return u.Subject
 	}
 	return cmp.Or(u.Email, u.UnverifiedEmail)

@@ -159,7 +159,7 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 		return Caller{}, g.Deny(remote, "ended-session", challenge(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
-		if u.Address() == "" {
+		if u.LacksAddress() {
 			g.lastWithoutAddress.Store(failpoint.Now().UnixMilli())
 		}
 		return caller, nil

@@ -51,7 +51,8 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 	result.Subjects = r.subjects
 	result.Tokens = traces.tokens(view)
 	result.Downloads = traces.downloads
-	result.Gaps = r.gaps(view, traces)
+	result.Renamed = r.renamed(view, traces)
+	result.Gaps = r.gaps(view, traces, result.Renamed)
 	return httpserver.OK(result), nil
 }
 
@@ -96,20 +97,30 @@ func (r *suspender) noteHolders(holders []controller.Person) error {
 	return r.store(found)
 }
 
-// gaps returns the signs that the person can still get in, each with its remedy.
-func (r *suspender) gaps(v *fsm.View, t *traces) (gaps []string) {
+// renamed returns her subjects that can have a session under an address which is not suspended.
+func (r *suspender) renamed(v *fsm.View, t *traces) (subjects []string) {
+	for _, subject := range r.subjects {
+		if t.renamed[subject] || r.holdsUnderAnotherAddress(v, subject) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
+
+// gaps returns the ways in which the person may still get in, each with its remedy.
+func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []string) {
 	if r.person.Email != "" && len(r.subjects) == 0 && r.somebodyLacksAnAddress(v) {
-		return []string{"nobody is known by this address, and the provider gives no address for some people: " +
-			"suspend her --subject, resume the address, and check that --oidc-scopes has email"}
+		return []string{"no person is known by this address, and the provider gives no address for some people: " +
+			"check that --oidc-scopes has email, suspend her --subject, and resume the address, " +
+			"because until then those people cannot sign in if the provider's UserInfo fails"}
 	}
 	for _, subject := range r.subjects {
 		keepsClouds := !v.IsSuspended("", subject)
-		renamed := t.renamed[subject] || r.holdsUnderAnotherAddress(v, subject)
 		switch {
 		case v.SuspensionNames("", subject):
 		case t.keepsRole[subject]:
 			gaps = append(gaps, fmt.Sprintf("the subject %q has used a role under another name: if it is hers, suspend that --subject", subject))
-		case keepsClouds && (renamed || v.SuspensionsFollowThePerson()):
+		case keepsClouds && (slices.Contains(renamed, subject) || v.SuspensionsFollowThePerson()):
 			gaps = append(gaps, fmt.Sprintf("the subject %q could not be stored: if it is hers, suspend that --subject", subject))
 		}
 	}
@@ -118,7 +129,8 @@ func (r *suspender) gaps(v *fsm.View, t *traces) (gaps []string) {
 
 func (r *suspender) somebodyLacksAnAddress(v *fsm.View) bool {
 	for holder := range r.holders {
-		if holder.Email == "" && !v.IsSuspended("", holder.Subject) {
+		lacksAddress := holder.Email == "" || sameAddress(holder.Email, holder.Subject)
+		if lacksAddress && !v.IsSuspended("", holder.Subject) {
 			return true
 		}
 	}
@@ -127,7 +139,7 @@ func (r *suspender) somebodyLacksAnAddress(v *fsm.View) bool {
 
 func (r *suspender) holdsUnderAnotherAddress(v *fsm.View, subject string) bool {
 	for holder := range r.holders {
-		if holder.Subject == subject && !v.SuspensionNames(holder.Email, "") {
+		if holder.Subject == subject && !v.SuspensionNames(holder.Email, subject) {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package clouds
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,12 +74,25 @@ func (t *traces) addDownloads(d wire.PersonDownloads) {
 	}
 }
 
-// tokens returns the access tokens that have one of her names, or that a caller with such a name has created.
+// tokens returns the access tokens that have one of her names, or that a caller with such a name has created. A token
+// can create tokens, so its name counts too.
 func (t *traces) tokens(v *fsm.View) (list []wire.PersonToken) {
+	created := make(map[string][]string)
+	for token := range v.Tokens("") {
+		creator := strings.ToLower(token.GetCreatedBy())
+		created[creator] = append(created[creator], strings.ToLower(token.GetName()))
+	}
+	creators := make(map[string]bool)
+	for queue := slices.Collect(maps.Keys(t.names)); len(queue) > 0; queue = queue[1:] {
+		if name := queue[0]; !creators[name] {
+			creators[name] = true
+			queue = append(queue, created[name]...)
+		}
+	}
 	now := failpoint.Now().UnixMilli()
 	for token := range v.Tokens("") {
 		expired := token.GetExpiresWallMs() != 0 && token.GetExpiresWallMs() <= now
-		if !expired && (t.isNamed(token.GetName()) || t.isNamed(token.GetCreatedBy())) {
+		if !expired && (t.isNamed(token.GetName()) || creators[strings.ToLower(token.GetCreatedBy())]) {
 			list = append(list, wire.PersonToken{ID: token.GetId(), Name: token.GetName(), Role: token.GetRole(), CreatedBy: token.GetCreatedBy()})
 		}
 	}

@@ -261,7 +261,11 @@ func TestFailedUserInfoIsNoEmptyAnswer(t *testing.T) {
 	require.Positive(t, own.OmittedGroups, "otherwise clients remove contexts")
 
 	require.False(t, cloudsOf(splitUser{withoutGroups.token, `"sub":"s-9","groups":["team-web"]`}).Incomplete)
-	require.Contains(t, o.form(o.visitAs(withoutGroups, "/")), "UserInfo failed")
+	require.True(t, cloudsOf(withoutGroups).Incomplete, "the address in her ID token is still enough")
+
+	o.liftSuspension(`{"email":"bob@example.org"}`)
+	cloudsOf(splitUser{withoutAddress.token, `"sub":"s-9",` + withoutGroups.token})
+	require.Contains(t, o.form(o.visitAs(withoutAddress, "/")), "UserInfo failed")
 }
 
 func TestScopeEmailIsAddedOnlyWhereItWorks(t *testing.T) {

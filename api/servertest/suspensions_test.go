@@ -40,7 +40,9 @@ func TestSuspensionEndsSessionsUnderAFormerAddressForGood(t *testing.T) {
 	code := h.codeOf(desk)
 	shown := fmt.Sprintf(`{"email":%q}`, read[wire.Session](t, h.get("/v1/session", desk)).Name)
 
-	require.Empty(t, h.suspend(shown).Gaps)
+	result := h.suspend(shown)
+	require.Empty(t, result.Gaps)
+	require.Equal(t, []string{"id-nina"}, result.Renamed)
 	requireAll(http.StatusForbidden)
 	require.True(t, read[wire.OwnClouds](t, h.get("/v1/session/clouds", laptop)).Clouds[0].Inactive)
 	require.Contains(t, h.do("", http.MethodGet, "/my-clouds", "", desk, header("Accept", browser)).Body.String(), "ask &lt;the desk&gt;")
@@ -92,17 +94,26 @@ func TestSuspensionSaysWhatItCannotDoBeforeTheUpgrade(t *testing.T) {
 
 func TestSuspendingAnAddressIsNoSuccessIfPeopleHaveNone(t *testing.T) {
 	t.Parallel()
-	h, clusters := cloudWithTeam(t)
 	const nina = `{"email":"nina@example.org"}`
-	namedBySubject := h.browserOf(access.User{Subject: "Nina@example.org", Groups: []string{"admin"}})
-	require.Empty(t, h.suspend(nina).Gaps)
-	require.Equal(t, http.StatusForbidden, h.get("/v1/session", namedBySubject).Code)
-	clusters.sweeps = []clouds.Sweep{{Holders: []clouds.Person{{Subject: "7"}}}}
-	require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
-	clusters.sweeps = nil
-	h.get("/v1/session", h.browserOf(access.User{Subject: "7", Groups: []string{"admin"}}))
-	require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
-	require.Empty(t, h.suspend(`{"subject":"7"}`).Gaps)
+	for _, subject := range []string{"7", "samlp|corp|nina@example.org"} {
+		h, clusters := cloudWithTeam(t)
+		user := access.User{Subject: subject, Groups: []string{"admin"}}
+		require.Empty(t, h.suspend(nina).Gaps)
+		clusters.sweeps = []clouds.Sweep{{Holders: []clouds.Person{{Subject: subject, Email: user.Address()}}}}
+		require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+		clusters.sweeps = nil
+		h.get("/v1/session", h.browserOf(user))
+		require.Contains(t, h.suspend(nina).Gaps[0], "gives no address")
+		require.Empty(t, h.suspend(fmt.Sprintf(`{"subject":%q}`, subject)).Gaps)
+	}
+}
+
+func TestSuspendedAddressMatchesAnEqualSubject(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	session := h.browserOf(access.User{Subject: "Nina@example.org", Groups: []string{"admin"}})
+	h.suspend(`{"email":"nina@example.org"}`)
+	require.Equal(t, http.StatusForbidden, h.get("/v1/session", session).Code)
 }
 
 func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
@@ -110,14 +121,14 @@ func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
 	h, _ := cloudWithTeam(t)
 	h.kubeconfig(ofR1, h.browserOf(person("Kim", "admin")))
 	h.kubeconfig(ofR1, h.browserOf(person("lee", "admin")))
-	for name, by := range map[string]string{"ci": "KIM@example.org", "kim@example.org": "root", "other": "lee@example.org"} {
+	for name, by := range map[string]string{"ci": "KIM@example.org", "ci2": "ci", "kim@example.org": "root", "other": "lee@example.org"} {
 		hash := sha256.Sum256([]byte(name))
 		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Name: name, Role: "admin", Sha256: hash[:]}}
 		h.node.Must(&fsmpb.Command{Caller: &fsmpb.Caller{Name: by}, Body: &fsmpb.Command_CreateToken{CreateToken: create}})
 	}
 	for _, body := range []string{`{"subject":"id-Kim"}`, `{"email":"kim@example.org"}`} {
 		result := h.suspend(body)
-		require.Len(t, result.Tokens, 2)
+		require.Len(t, result.Tokens, 3)
 		require.NotContains(t, fmt.Sprint(result.Tokens), "other")
 		require.Equal(t, []wire.PersonDownloads{{Caller: "Kim@example.org", Action: "kubeconfig.disclose"}}, result.Downloads)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,8 +54,8 @@ type provider struct {
 	err        error
 	until      time.Time
 
-	// userInfoHasClaims is set once UserInfo has told this node something that an ID token lacked.
-	userInfoHasClaims atomic.Bool
+	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token lacked.
+	userInfoHasAddresses atomic.Bool
 }
 
 func (p *provider) withClient(ctx context.Context) context.Context {
@@ -125,8 +124,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	}
 	before := id.user()
 	id.complete(more)
-	if !reflect.DeepEqual(before, id.user()) {
-		p.userInfoHasClaims.Store(true)
+	if before.LacksAddress() && !id.user().LacksAddress() {
+		p.userInfoHasAddresses.Store(true)
 	}
 	return id, nil
 }

@@ -8,20 +8,19 @@ import (
 )
 
 // A failure of UserInfo is no empty answer. But some providers announce an endpoint that never works, and no status tells those
-// from an outage. So the sign-in fails if UserInfo is known to have claims, or if the person could be suspended. Otherwise her
-// session says that it is incomplete.
+// from an outage. So a sign-in without an address fails if UserInfo is known to have addresses, or if one is suspended.
+// Otherwise her session says that it is incomplete.
 
 // checkUserInfo returns an error if the sign-in cannot go on, because UserInfo has failed.
 func (p *provider) checkUserInfo(v *fsm.View, id *identity, a attempt) error {
-	if id.userInfoFailure == "" {
+	if id.userInfoFailure == "" || !id.user().LacksAddress() {
 		return nil
 	}
 	failure := "the provider's UserInfo failed (" + id.userInfoFailure + ")"
-	if p.userInfoHasClaims.Load() {
+	if p.userInfoHasAddresses.Load() {
 		return errors.New(failure)
 	}
-	missesAddress := id.user().Address() == "" && slices.Contains(p.scopesOf(a), scopeEmail)
-	if missesAddress && suspendsAnAddress(v) {
+	if slices.Contains(p.scopesOf(a), scopeEmail) && suspendsAnAddress(v) {
 		return errors.New(failure + ", so the address cannot be compared with the suspended ones: " +
 			"if it always fails, an admin must suspend subjects instead of addresses")
 	}

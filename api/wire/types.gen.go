@@ -4799,17 +4799,20 @@ type SuspensionResult struct {
 	// Downloads The filters for `/v1/audit` that show which secrets she has asked for.
 	Downloads []PersonDownloads `json:"downloads,omitempty,omitzero"`
 
-	// Gaps Signs that the person can still get in, each with its remedy.
+	// Gaps Ways in which the person may still get in, each with its remedy.
 	Gaps []string `json:"gaps,omitempty,omitzero"`
 
 	// Pending The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
 	Pending []PendingCluster `json:"pending,omitempty,omitzero"`
 
+	// Renamed The subjects that also use another address, under which they keep any role.
+	Renamed []string `json:"renamed,omitempty,omitzero"`
+
 	// Subjects The subjects that have used the suspended address.
 	Subjects   []string   `json:"subjects,omitempty,omitzero"`
 	Suspension Suspension `json:"suspension"`
 
-	// Tokens The access tokens that have her name, or that a caller with her name has created. They stay valid.
+	// Tokens The access tokens that have her name, or that she or such a token has created. They stay valid.
 	Tokens []PersonToken `json:"tokens,omitempty,omitzero"`
 }
 

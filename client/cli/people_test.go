@@ -34,3 +34,16 @@ func TestSuspensionWithAGapFailsAndStillPointsToDownloads(t *testing.T) {
 	require.Contains(t, got.err, `audit list --action key.export --caller 'O'\''N@x'`)
 	require.Regexp(t, "may still get in: the gap\n$", got.err)
 }
+
+func TestSuspensionNamesASharedAddressAndARemainingRole(t *testing.T) {
+	t.Parallel()
+	cluster, sh := instantiated(t)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"suspension":{"email":"oncall@x","subjects":["bob","dan"]},"subjects":["bob","dan"],"renamed":["bob"]}`)
+		return true
+	}
+	got := sh.run(t, "people", "suspend", "oncall@x")
+	require.Contains(t, got.err, "several subjects have used this address")
+	require.Regexp(t, "keeps any role .* people suspend subject:bob\n$", got.out)
+}

@@ -62,7 +62,7 @@ service accounts are deleted in all Kubernetes clusters. A restore keeps the sus
 The subjects that have used her address lose their logical clouds too, under any address. They
 keep their roles, so also suspend the --subject of a viewer, operator or admin.
 
-The command fails if some cluster has not confirmed the deletion, or if there is a sign that she
+The command fails if some cluster has not confirmed the deletion, or if it has evidence that she
 can still get in. The suspension is stored even then. Repeat the command to check again.
 
 Access tokens, certificates and downloaded kubeconfigs outlast a suspension. The command lists
@@ -90,10 +90,14 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	fields := kit.Fields{
 		"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts, "subjects": kit.OrEmpty(result.Subjects),
 		"tokens": kit.OrEmpty(result.Tokens), "downloads": kit.OrEmpty(result.Downloads),
-		"pending": kit.OrEmpty(result.Pending), "gaps": kit.OrEmpty(result.Gaps),
+		"pending": kit.OrEmpty(result.Pending), "gaps": kit.OrEmpty(result.Gaps), "renamed": kit.OrEmpty(result.Renamed),
 	}
 	kit.SetResult(cmd, fields)
 	f.printWhatOutlasts(cmd, result)
+	if len(result.Suspension.Subjects) > 1 {
+		kit.Warn(cmd, "several subjects have used this address, and all lose their clouds: "+
+			"if one is another person's, suspend her own --subject, then resume the address")
+	}
 	who := personText(result.Suspension)
 	if len(result.Subjects) > 0 {
 		who += " (subject " + kit.OneLine(strings.Join(result.Subjects, ", ")) + ")"
@@ -148,7 +152,7 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 }
 
 func suspensionSummary(result wire.SuspensionResult) string {
-	text := "found no service account of hers: if you expected one, check the spelling"
+	text := "found no service account of hers: if you expected one, check the spelling, and suspend any former address too"
 	if result.DeletedAccounts > 0 {
 		text = "deleted " + format.Plural(result.DeletedAccounts, "service account")
 	} else if len(result.Subjects) > 0 {
@@ -156,6 +160,9 @@ func suspensionSummary(result wire.SuspensionResult) string {
 	}
 	if len(result.Tokens) > 0 {
 		text += "; not revoked: " + format.Plural(len(result.Tokens), "access token")
+	}
+	for _, subject := range result.Renamed {
+		text += "; she keeps any role under another address until: keysteward people suspend " + kit.OneLine(shellWord(subjectPrefix+subject))
 	}
 	return text
 }
