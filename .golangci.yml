@@ -132,7 +132,7 @@ linters:
             - {pkg: k8s.io/client-go/kubernetes, desc: "no network"}
         fsm-pure:
           list-mode: lax
-          files: ["${config-path}/fsm/**.go", "!$test"]
+          files: ["${config-path}/fsm/**.go", "!$test", "!${config-path}/fsm/fsmtest/brokenbuild/*.go"]
           allow: [crypto/sha256]
           deny:
             - {pkg: time, desc: "time comes in commands"}
@@ -263,7 +263,7 @@ linters:
         path-except: ^fsm/
       - linters: [forbidigo]
         text: the state machine
-        path: _test\.go$
+        path: _test\.go$|^fsm/fsmtest/brokenbuild/
       - linters: [forbidigo]
         text: tests wait
         path-except: _test\.go$

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -72,7 +73,7 @@ func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
 	require.Empty(t, h.suspend(nina).Gaps)
 
 	for i := range 100 {
-		clusters.sweeps[0].Holders = append(clusters.sweeps[0].Holders, clouds.Person{Subject: fmt.Sprint(i), Email: "nina@example.org"})
+		clusters.sweeps[0].Holders = append(clusters.sweeps[0].Holders, clouds.Person{Subject: strconv.Itoa(i), Email: "nina@example.org"})
 	}
 	result := h.suspend(nina)
 	require.Len(t, result.Suspension.Subjects, fsm.MaxFoundSubjects)

@@ -14,7 +14,7 @@ import (
 
 // For a release with the present level, this tests only that its restore survives a crash of all nodes.
 //
-//nolint:paralleltest,tparallel // it needs the ports of TestReleasedBackupIsRestored
+//nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
 func TestLevelIsRaisedDuringARestore(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, from release) {
 		t.Helper()

@@ -54,10 +54,10 @@ func editValidators(t *testing.T, edit func([]any) []any) func(path, body string
 			return body
 		}
 		var answer map[string]any
-		assert.NoError(t, json.Unmarshal([]byte(body), &answer))
+		assert.NoError(t, json.Unmarshal([]byte(body), &answer)) //nolint:testifylint // an HTTP handler must not call FailNow
 		answer["data"] = edit(answer["data"].([]any))
 		edited, err := json.Marshal(answer)
-		assert.NoError(t, err)
+		assert.NoError(t, err) //nolint:testifylint // an HTTP handler must not call FailNow
 		return string(edited)
 	}
 }

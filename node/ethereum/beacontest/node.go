@@ -94,7 +94,7 @@ func (n *Node) Take(suffix string) []Request {
 
 // Prepare creates the answer to a GET request in advance, so that a benchmark does not measure that. It replaces Intercept.
 func (n *Node) Prepare(uri string) {
-	op, q, err := parseRequest(httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")
+	op, q, err := parseRequest(n.tb.Context(), httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")
 	require.NoError(n.tb, err)
 	n.Set(func(n *Node) { n.Intercept = Reply(uri, n.answer(op, q)) })
 }
@@ -125,7 +125,7 @@ func (n *Node) exchange(r *http.Request) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	op, q, err := parseRequest(r, body)
+	op, q, err := parseRequest(r.Context(), r, body)
 	if err != nil {
 		n.tb.Errorf("invalid request %s %s to the beacon node: %v", r.Method, r.URL, err)
 		return Refusal(http.StatusBadRequest), nil

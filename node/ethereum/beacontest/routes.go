@@ -62,7 +62,7 @@ func (n *Node) configuration(Request) Answer {
 	constants := map[string]any{"SLOTS_PER_EPOCH": strconv.FormatUint(n.SlotsPerEpoch, 10)}
 	maps.Copy(constants, n.Spec)
 	data, err := json.Marshal(constants)
-	assert.NoError(n.tb, err)
+	assert.NoError(n.tb, err) //nolint:testifylint // an HTTP handler must not call FailNow
 	return answerf(`{"data":%s}`, data)
 }
 
@@ -149,7 +149,7 @@ func (n *Node) liveness(q Request) Answer {
 		return notFound
 	}
 	var indexes []string
-	assert.NoError(n.tb, json.Unmarshal([]byte(q.Body), &indexes))
+	assert.NoError(n.tb, json.Unmarshal([]byte(q.Body), &indexes)) //nolint:testifylint // an HTTP handler must not call FailNow
 	return answerf(`{"data":%s}`, listOf(indexes, func(index string) string {
 		return fmt.Sprintf(`{"index":%q,"is_live":%t}`, index, n.IsLive(parseNumber(index)))
 	}))

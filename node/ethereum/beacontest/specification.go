@@ -2,6 +2,7 @@ package beacontest
 
 import (
 	"cmp"
+	"context"
 	_ "embed" // for the specification
 	"encoding/json"
 	"errors"
@@ -42,7 +43,7 @@ var loadRouter = sync.OnceValues(func() (routers.Router, error) {
 type operation struct{ *openapi3.Operation }
 
 // parseRequest fails if the request violates the specification.
-func parseRequest(r *http.Request, body string) (op operation, q Request, err error) {
+func parseRequest(ctx context.Context, r *http.Request, body string) (op operation, q Request, err error) {
 	router, err := loadRouter()
 	if err != nil {
 		return op, q, fmt.Errorf("load beacon-api.yaml: %w", err)
@@ -54,9 +55,9 @@ func parseRequest(r *http.Request, body string) (op operation, q Request, err er
 	op = operation{found.Operation}
 	q = Request{At: time.Now(), Path: r.URL.Path, URI: r.URL.RequestURI(), Body: body, parameters: parameters}
 	err = checkOnce(r.Method+q.URI+r.Header.Get("Content-Type"), body, func() error {
-		input := &openapi3filter.RequestValidationInput{Request: r.Clone(r.Context()), PathParams: parameters, Route: found}
+		input := &openapi3filter.RequestValidationInput{Request: r.Clone(ctx), PathParams: parameters, Route: found}
 		input.Request.Body = io.NopCloser(strings.NewReader(body))
-		return openapi3filter.ValidateRequest(r.Context(), input)
+		return openapi3filter.ValidateRequest(ctx, input)
 	})
 	for name, values := range r.URL.Query() {
 		if op.Parameters.GetByInAndName(openapi3.ParameterInQuery, name) == nil {

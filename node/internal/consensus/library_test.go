@@ -32,7 +32,7 @@ func TestDesignNamesTheLibraryVersionAndTestsThatExist(t *testing.T) {
 	}
 	design := read("DESIGN.md")
 	version := regexp.MustCompile(`hashicorp/raft (v\S+)`).FindStringSubmatch(read("../../../go.mod"))[1]
-	require.Contains(t, design, "hashicorp/raft from "+version, "check the assumptions for the new version")
+	require.Contains(t, design, "hashicorp/raft stays at "+version, "check the assumptions for the new version")
 	name := regexp.MustCompile(`Test[A-Z]\w+`)
 	require.Subset(t, name.FindAllString(read("*_test.go")+read("../../*_test.go"), -1), name.FindAllString(design, -1))
 }
