@@ -93,7 +93,7 @@ func TestEveryRouteIsChecked(t *testing.T) {
 		"/eth/v1/beacon/execution_payload_envelopes/2": {recording: "prysm-gloas/envelope-115"},
 		"/eth/v1/beacon/pool/voluntary_exits":          {body: exit},
 	} {
-		op, _, err := parseRequest(newRequest(t.Context(), uri, tc.body), tc.body)
+		op, _, err := parseRequest(t.Context(), newRequest(t.Context(), uri, tc.body), tc.body)
 		require.NoError(t, err, uri)
 		delete(untested, op.OperationID)
 		a := ask(t, newFullNode(t), uri, tc.body)
@@ -122,7 +122,7 @@ func TestRecordedEpochFitsTheSpecification(t *testing.T) {
 	maps.DeleteFunc(answers, func(uri string, _ json.RawMessage) bool { return strings.Contains(uri, "/rewards/") })
 	require.NotEmpty(t, answers)
 	for uri, body := range answers {
-		op, _, err := parseRequest(newRequest(t.Context(), uri, ""), "")
+		op, _, err := parseRequest(t.Context(), newRequest(t.Context(), uri, ""), "")
 		require.NoError(t, err, uri)
 		require.NoError(t, op.checkAnswer(answerf("%s", body)), uri)
 	}
