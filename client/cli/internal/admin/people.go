@@ -161,10 +161,12 @@ func suspensionSummary(result wire.SuspensionResult) string {
 	if len(result.Tokens) > 0 {
 		text += "; not revoked: " + format.Plural(len(result.Tokens), "access token")
 	}
+	parts := []string{text}
 	for _, subject := range result.Renamed {
-		text += "; she keeps any role under another address until: keysteward people suspend " + kit.OneLine(shellWord(subjectPrefix+subject))
+		word := kit.OneLine(shellWord(subjectPrefix + subject))
+		parts = append(parts, "she keeps any role under another address until: keysteward people suspend "+word)
 	}
-	return text
+	return strings.Join(parts, "; ")
 }
 
 func resumePersonCommand(a *kit.App) *cobra.Command {
