@@ -109,7 +109,7 @@ func (r *suspender) renamed(v *fsm.View, t *traces) (subjects []string) {
 
 // gaps returns the ways in which the person may still get in, each with its remedy.
 func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []string) {
-	if r.person.Email != "" && len(r.subjects) == 0 && r.somebodyLacksAnAddress(v) {
+	if r.person.Email != "" && len(r.subjects) == 0 && r.anyPersonLacksAnAddress(v) {
 		return []string{"no person is known by this address, and the provider gives no address for some people: " +
 			"check that --oidc-scopes has email, suspend her --subject, and resume the address, " +
 			"because until then those people cannot sign in if the provider's UserInfo fails"}
@@ -127,7 +127,7 @@ func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []strin
 	return gaps
 }
 
-func (r *suspender) somebodyLacksAnAddress(v *fsm.View) bool {
+func (r *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
 	for holder := range r.holders {
 		lacksAddress := holder.Email == "" || sameAddress(holder.Email, holder.Subject)
 		if lacksAddress && !v.IsSuspended("", holder.Subject) {

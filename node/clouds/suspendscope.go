@@ -43,7 +43,7 @@ func (h identityHistory) mayHaveTokens(row *fsmpb.Certificate) bool {
 	case row.GetApplied() == 0 && h.view.Meta().GetRestore() != nil:
 		return true // The cluster can have a plan of the discarded state.
 	case row.GetApplied() == 0 && len(cloud.GetActions()) == 1:
-		return false // Nobody gets a token before the first plan is applied.
+		return false // No person gets a token before the first plan is applied.
 	case slices.ContainsFunc(fsm.PlannedSettings(cloud).GetUsers(), hasIdentity):
 		return true
 	}
