@@ -89,6 +89,9 @@ type scene struct {
 	Interval string        `json:"interval"`
 	Series   []sceneSeries `json:"input_series"`
 	Checks   []sceneCheck  `json:"promql_expr_test"`
+
+	// part is the namespace of the series and checks that are added next. It is empty in a scene with one cluster.
+	part string
 }
 
 type sceneSeries struct {
@@ -116,7 +119,8 @@ func newScene(name string) *scene {
 }
 
 func (s *scene) with(metric, pod, labels, values string) *scene {
-	s.Series = append(s.Series, sceneSeries{fmt.Sprintf("%s{namespace=%q,pod=%q,%s}", metric, namespace, pod, labels), values})
+	series := fmt.Sprintf("%s{namespace=%q,pod=%q,%s}", metric, cmp.Or(s.part, namespace), pod, labels)
+	s.Series = append(s.Series, sceneSeries{series, values})
 	return s
 }
 
@@ -135,7 +139,9 @@ func (s *scene) withSignatures(messageType string, fast, slow int) *scene {
 
 // fires requires exactly one alert at this time, with this value of a label. With an empty value it requires that none fires.
 func (s *scene) fires(at, label, value string) *scene {
-	check := sceneCheck{Expr: fmt.Sprintf(`count by (%s) (ALERTS{alertstate="firing"})`, label), At: at}
+	// An alert that has lost its namespace counts for every part.
+	firing := fmt.Sprintf(`ALERTS{alertstate="firing",namespace=~"%s|"}`, cmp.Or(s.part, ".+"))
+	check := sceneCheck{Expr: fmt.Sprintf("count by (%s) (%s)", label, firing), At: at}
 	if value != "" {
 		check.Samples = []sceneSample{{fmt.Sprintf("{%s=%q}", label, value), 1}}
 	}
@@ -159,12 +165,17 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"kubernetes-credential": {"keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds", ""},
 }
 
-// itemScenes requires the declared alert for each kind of attention item.
-func itemScenes(t *testing.T) (scenes []*scene) {
-	t.Helper()
+// Each kind of item gets a namespace of its own, and the rules select them all. So promtool, whose time goes into
+// evaluating each rule at each step, plays the hour only once.
+func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
+	t.Parallel()
+	require.Greater(t, len(attention.All()), 40)
+	s := &scene{Name: "attention items", Interval: "30s"}
 	for _, k := range attention.All() {
 		code := k.Code()
-		s := newScene(code).withItem("a", code, string(k.Severity()), throughout)
+		s.part = "item-" + code
+		s.with("keysteward_leader", "a", "", throughout)
+		s.withItem("a", code, string(k.Severity()), throughout)
 		if cause, own := causeOf[code]; own {
 			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240", "member-starved": "0+15x240"}[code]
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
@@ -173,19 +184,18 @@ func itemScenes(t *testing.T) (scenes []*scene) {
 			s.fires("1m", "severity", "critical") // The scrape and the evaluation can each take 30 seconds more.
 		}
 		if k.Alert() != "" {
-			s.fires("65m", "namespace", namespace)
+			s.fires("65m", "namespace", s.part)
 		}
 		s.fires("65m", "alertname", k.Alert())
-		scenes = append(scenes, s)
 	}
-	require.Greater(t, len(scenes), 40)
-	return scenes
+	rules := strings.ReplaceAll(string(sceneRules(t)), `namespace=\"`+namespace+`\"`, `namespace=~\"item-.+\"`)
+	requireScenesWith(t, []byte(rules), []*scene{s})
 }
 
 // These series are written by hand. TestAlertsOfRealNodes uses those of real nodes.
 func TestAlertsFireInPrometheus(t *testing.T) {
 	t.Parallel()
-	scenes := append(itemScenes(t),
+	scenes := []*scene{
 		newScene("healthy").fires("65m", "alertname", ""),
 		(&scene{Name: "no scrape", Interval: "30s"}).with("keysteward_leader", "a", "", "1x4 stale").
 			fires("5m", "alertname", "KeystewardScrapeFails"),
@@ -203,21 +213,26 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 			fires("12m", "alertname", "").fires("13m", "alertname", ""),
 		newScene("a proxy never becomes ready").with("keysteward_proxy_ready", "p", "", "0x240").
 			fires("30m", "alertname", "").fires("36m", "alertname", "KeystewardProxyNotReady"),
-		newScene("a proxy reaches a stranger").with("keysteward_proxy_clusters", "p", "", "1x40 2x200").
+		newScene("a proxy reaches another cluster").with("keysteward_proxy_clusters", "p", "", "1x40 2x200").
 			fires("9m", "alertname", "").fires("55m", "alertname", "KeystewardProxyClustersDiffer"),
 		newScene("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
 			withSignatures("VALIDATOR_REGISTRATION", 500, 500).fires("15m", "alertname", ""),
 		newScene("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).
 			fires("15m", "alertname", "KeystewardSignaturesSlow"),
-	)
+	}
 	requireScenes(t, scenes)
 }
 
 // requireScenes has promtool evaluate the chart's rules.
 func requireScenes(t *testing.T, scenes []*scene) {
 	t.Helper()
+	requireScenesWith(t, sceneRules(t), scenes)
+}
+
+func sceneRules(t *testing.T) []byte {
+	t.Helper()
 	_, rules := alertRules(t, "--set", "metrics.alerts.restingLongerThan=1h")
-	requireScenesWith(t, rules, scenes)
+	return rules
 }
 
 func requireScenesWith(t *testing.T, rules []byte, scenes []*scene) {
