@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && !race
 
 package server
 
@@ -195,6 +195,8 @@ func (b *fileBench) run(in input, content string) string {
 	return strings.ReplaceAll(out.String(), filepath.Dir(path), "FOLDER")
 }
 
+// The commands run one after another, and no server starts. So this test runs without the race detector, as those of package cli do.
+//
 //nolint:paralleltest // replaces the process's standard error
 func TestInputFiles(t *testing.T) {
 	b := newFileBench(t)

@@ -39,7 +39,7 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	require.Equal(t, "pending_lookahead", c.status(keys[2]))
 	require.Empty(t, c.status(keys[3]), "the chain does not know it yet")
 	require.Len(t, c.proposals(), 1, "one command for one batch")
-	require.Len(t, s.Take("/validators"), 1, "nothing is over, so the finalized state is not asked")
+	require.Len(t, s.Take("/validators"), 1, "no validator has ended, so the finalized state is not requested")
 	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.validators.WithLabelValues("active_ongoing")), 0)
 
 	require.NoError(t, d.sweep(t.Context(), c))
