@@ -94,12 +94,14 @@ func (l *laptop) openNextAddress() {
 	l.opened++
 }
 
-// enterAccount fills in the provider's two forms.
+// enterAccount fills in the provider's two forms. It waits for their autofocus, which can come after the page has loaded:
+// if a click comes first, Chromium complains on the console.
 func (l *laptop) enterAccount(name string) {
 	l.Helper()
-	l.await("document.forms[0].login")
+	l.await(`document.activeElement.name === "login"`)
 	l.value(fmt.Sprintf("document.forms[0].login.value = document.forms[0].password.value = %q", name))
 	l.click("Sign-in")
+	l.await(`document.activeElement.innerText === "Continue"`)
 	l.click("Continue")
 }
 
