@@ -15,10 +15,13 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/signin"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/test/programs"
@@ -87,6 +90,26 @@ func (c *company) startProvider(t *testing.T) (issuer string) {
 func (c *company) operate(t *testing.T, args ...string) {
 	t.Helper()
 	run(t, "keysteward", append(args, "--server", c.url, "--ca-file", c.caFile, "--token-file", c.AdminTokenFile, "--timeout", "2m")...)
+	c.awaitFollowers(t)
+}
+
+// awaitFollowers waits until all living nodes have applied what is committed: each checks suspensions in its own state.
+func (c *company) awaitFollowers(t *testing.T) {
+	t.Helper()
+	committed, err := c.client.Assignments(t.Context(), wire.ConsistencyLinearizable)
+	require.NoError(t, err)
+	for _, node := range c.Nodes {
+		if node.API == c.killed.Load() {
+			continue
+		}
+		direct, err := client.New(client.Config{Servers: []string{node.API}, TokenFile: c.AdminTokenFile})
+		require.NoError(t, err)
+		t.Cleanup(direct.Close)
+		require.Eventually(t, func() bool {
+			own, err := direct.Assignments(t.Context(), wire.ConsistencyStale)
+			return err == nil && own.AppliedIndex >= committed.AppliedIndex
+		}, Patience, 20*time.Millisecond, "%s does not catch up", node.ID)
+	}
 }
 
 // apply creates or changes the cloud shop/NAME, whose users may list pods.
