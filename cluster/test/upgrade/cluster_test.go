@@ -42,6 +42,7 @@ var releases = []release{
 	{"9ee6356034038794bce9f02a5993548ea654364a", 7, "197"},
 	{"b2fd4dd47b9fbf6db1d33b12a6acec2a61b7ad14", 8, "198"},
 	{"c203c9f7033926cd3d99b5d6294f50cd760b978b", 9, "199"},
+	{"8f7866e11dace1eccae53d963fd50b649309037f", 10, "192"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -57,6 +58,8 @@ func (r release) carriesBlocks() bool { return r.level >= 7 }
 func (r release) holdsPayments() bool { return r.level >= 8 }
 
 func (r release) keepsRevocations() bool { return r.level >= 9 }
+
+func (r release) keepsKeyHistories() bool { return r.level >= 10 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()

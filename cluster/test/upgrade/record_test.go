@@ -52,6 +52,7 @@ func TestRecord(t *testing.T) {
 	r.restoreOverBlocks()
 	r.must("deposits", "resume")
 	r.createPoolTokens("-suspended")
+	r.retireInPod()
 	r.createKeys()
 	r.createClouds()
 	r.must("seal", "rotate")

@@ -62,6 +62,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 			c.requireRevocations("shop/waiting")
 			c.requireNetwork()
 		}
+		if from.keepsKeyHistories() {
+			c.requireKeyHistory()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
@@ -115,6 +118,9 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	if from.keepsRevocations() {
 		c.requireRevocations()
 		c.requireNetwork()
+	}
+	if from.keepsKeyHistories() {
+		c.requireKeyHistory()
 	}
 	c.requireSecrets()
 }

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.7.0
+  version: 0.8.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -197,6 +197,9 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/KeyState"}
+        - name: validatorIndex
+          in: query
+          schema: {type: integer, format: int64, minimum: 0}
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}
@@ -223,6 +226,22 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Key"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/{pubkey}/events:
+    parameters:
+      - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listKeyEvents
+      tags: [audit]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyEvents"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import:
     parameters:
@@ -463,6 +482,23 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/MoveEffects"}
         "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/key-checks:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: checkKeys
+      tags: [keys]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyCheck"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyFindings"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/exit-previews:
     parameters:
@@ -947,6 +983,9 @@ paths:
         - name: object
           in: query
           schema: {type: string, maxLength: 1024}
+        - name: key
+          in: query
+          schema: {type: string}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200":
@@ -2183,6 +2222,25 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
         default: {$ref: "#/components/responses/Problem"}
+  /v2/dry-run:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: dryRunLogicalClouds
+      tags: [clouds]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/DryRun"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DryRunResult"}
+        default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/termination:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
@@ -3188,6 +3246,29 @@ components:
         working: {type: boolean}
         share: {type: integer, format: int64}
         loaded: {type: integer, format: int64}
+        results:
+          allOf: [{$ref: "#/components/schemas/PodResults"}]
+          x-go-type-skip-optional-pointer: false
+    PodResults:
+      type: object
+      additionalProperties: false
+      required: [since]
+      properties:
+        since: {type: string, format: date-time}
+        faults: {type: array, items: {type: string}}
+        goesLast: {type: boolean}
+        blocksDue: {type: integer, format: int64}
+        blocksAsked: {type: integer, format: int64}
+        blocksSigned: {type: integer, format: int64}
+        blocksLanded: {type: integer, format: int64}
+        syncDue: {type: integer, format: int64}
+        syncAsked: {type: integer, format: int64}
+        votes: {type: integer, format: int64}
+        wrongTarget: {type: integer, format: int64}
+        wrongHead: {type: integer, format: int64}
+        keysUnused: {type: integer, format: int64}
+        soleKeys: {type: integer, format: int64}
+        keysInUse: {type: integer, format: int64, x-go-type-skip-optional-pointer: false}
     PoolList:
       type: object
       additionalProperties: false
@@ -3258,6 +3339,29 @@ components:
       properties:
         pubkeys: {type: array, items: {type: string}}
         capellaForkVersion: {type: string}
+    KeyCheck:
+      type: object
+      additionalProperties: false
+      required: [operation, pubkeys]
+      properties:
+        operation: {type: string, enum: [exit, export, import, move, retire]}
+        pubkeys: {type: array, items: {type: string}}
+        pool: {type: string}
+    KeyFindings:
+      type: object
+      additionalProperties: false
+      required: [findings]
+      properties:
+        findings: {type: array, items: {$ref: "#/components/schemas/KeyFinding"}}
+    KeyFinding:
+      type: object
+      additionalProperties: false
+      required: [condition, decision, text, pubkeys]
+      properties:
+        condition: {type: string}
+        decision: {type: string, enum: [warn, force, refuse]}
+        text: {type: string}
+        pubkeys: {type: array, items: {type: string}}
     ExitPreviews:
       type: object
       additionalProperties: false
@@ -3279,6 +3383,7 @@ components:
         podsLosingKeys: {type: object, additionalProperties: {type: integer}}
         sharedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}}
         pausedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}}
+        findings: {type: array, items: {$ref: "#/components/schemas/KeyFinding"}}
     EjectorRequest:
       type: object
       required: [validatorIndex, validatorPubkey]
@@ -3314,6 +3419,8 @@ components:
         hasBuilders: {type: boolean}
         lacksBuilderConfig: {type: boolean}
         buildersError: {type: string}
+        settingsError: {type: string}
+        gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false}
     PoolShare:
       type: object
       additionalProperties: false
@@ -3345,6 +3452,7 @@ components:
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64}
         path: {type: string}
+        ordinal: {type: integer, format: int64}
         fence: {type: integer, format: int64}
         imported: {type: boolean}
         adopted: {$ref: "#/components/schemas/Stake"}
@@ -3476,6 +3584,9 @@ components:
           type: array
           items: {$ref: "#/components/schemas/RestoreChange"}
         feeRecipientsDiffer: {type: boolean}
+        unorderedFeeRecipients:
+          type: array
+          items: {type: string}
         feeRecipients:
           type: object
           additionalProperties: {type: string}
@@ -3724,6 +3835,7 @@ components:
         chainId: {type: integer, format: int64, minimum: 1}
         account: {type: string}
         nonce: {type: integer, format: int64, minimum: 0}
+        reason: {type: string}
     NonceRange:
       type: object
       additionalProperties: false
@@ -3877,6 +3989,7 @@ components:
         syncDutyEndsAt: {type: string, format: date-time}
         withdrawableAt: {type: string, format: date-time}
         obstacle: {type: string}
+        warnings: {type: array, items: {type: string}}
     ExitRequest:
       type: object
       additionalProperties: false
@@ -3890,6 +4003,7 @@ components:
       required: [pubkey, validatorIndex, epoch, signature, submitted]
       properties:
         obstacle: {type: string}
+        warning: {type: string}
         pubkey: {type: string}
         validatorIndex: {type: integer, format: int64}
         epoch: {type: integer, format: int64}
@@ -4090,6 +4204,10 @@ components:
           x-go-type-skip-optional-pointer: false
           items: {$ref: "#/components/schemas/RestoreChange"}
         discardedSeed: {type: string}
+        submittedExits:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {type: string}
     ScheduledBackup:
       type: object
       additionalProperties: false
@@ -4594,9 +4712,42 @@ components:
         userName: {type: string}
         credential: {type: string}
         ready: {type: boolean}
+        members:
+          type: integer
+          x-go-type-skip-optional-pointer: false
         step: {$ref: "#/components/schemas/CloudStep"}
         reason: {$ref: "#/components/schemas/WaitReason"}
         certificate: {$ref: "#/components/schemas/CertificateStatus"}
+    DryRun:
+      type: object
+      additionalProperties: false
+      required: [clouds]
+      properties:
+        clouds: {type: array, minItems: 1, items: {$ref: "#/components/schemas/DryRunCloud"}}
+    DryRunCloud:
+      type: object
+      additionalProperties: false
+      required: [project, name, action]
+      properties:
+        project: {type: string}
+        name: {type: string}
+        changes: {type: array, items: {$ref: "#/components/schemas/DryRunChange"}}
+        action: {type: string, enum: [instantiate, update]}
+    DryRunChange:
+      type: object
+      additionalProperties: false
+      required: [method, kind, name]
+      properties:
+        method: {type: string, enum: [POST, PUT, DELETE]}
+        kind: {type: string, enum: [cloud, cluster, permission, quota, key-values]}
+        name: {type: string}
+        body: {type: object, x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
+    DryRunResult:
+      type: object
+      additionalProperties: false
+      required: [refusals]
+      properties:
+        refusals: {type: array, items: {type: string}}
     WaitReason:
       type: object
       additionalProperties: false
@@ -4782,6 +4933,7 @@ components:
         network: {type: string}
         seeded: {type: boolean}
         attention: {$ref: "#/components/schemas/Attention"}
+        notes: {type: array, items: {type: string}}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
@@ -4911,6 +5063,7 @@ components:
         reason: {type: string}
         detail: {type: string}
         corrected: {type: boolean}
+        unverified: {type: integer, format: int64}
         count: {type: integer, format: int64}
         first: {type: string, format: date-time}
         last: {type: string, format: date-time}
@@ -5103,6 +5256,13 @@ components:
         detail: {type: string}
         by: {type: string}
         refused: {type: string}
+    KeyEvents:
+      type: object
+      additionalProperties: false
+      required: [events, notes]
+      properties:
+        events: {type: array, items: {$ref: "#/components/schemas/Event"}}
+        notes: {type: array, items: {type: string}}
     Heartbeat:
       type: object
       additionalProperties: false
@@ -5155,6 +5315,7 @@ components:
         email: {type: string}
         subject: {type: string}
         contact: {type: string}
+        incomplete: {type: boolean}
         omittedGroups: {type: integer}
     OwnCloud:
       type: object
@@ -5194,6 +5355,8 @@ components:
         reason: {type: string}
         by: {type: string}
         since: {type: string, format: date-time}
+        subjects: {type: array, items: {type: string}}
+        sessionsEnded: {type: boolean}
     Suspensions:
       type: object
       additionalProperties: false
@@ -5210,9 +5373,33 @@ components:
         suspension: {$ref: "#/components/schemas/Suspension"}
         deletedAccounts: {type: integer}
         subjects: {type: array, items: {type: string}}
+        renamed: {type: array, items: {type: string}}
+        gaps: {type: array, items: {type: string}}
+        tokens:
+          type: array
+          items: {$ref: "#/components/schemas/PersonToken"}
+        downloads:
+          type: array
+          items: {$ref: "#/components/schemas/PersonDownloads"}
         pending:
           type: array
           items: {$ref: "#/components/schemas/PendingCluster"}
+    PersonToken:
+      type: object
+      additionalProperties: false
+      required: [id, name, role, createdBy]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        role: {type: string}
+        createdBy: {type: string}
+    PersonDownloads:
+      type: object
+      additionalProperties: false
+      required: [caller, action]
+      properties:
+        caller: {type: string}
+        action: {type: string}
     PendingCluster:
       type: object
       additionalProperties: false
