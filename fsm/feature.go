@@ -43,9 +43,12 @@ const (
 	// HistoryLevel made audit records list the keys of a pod, and made a key remember its keystore's pod and its former pools. A
 	// restore now knows which of two values is older, and pays nothing to a disputed one.
 	HistoryLevel = 10
+	// GenesisLevel lets keys sign from a network's first slot, and stores a source epoch that was only assumed apart from one that
+	// was signed. It also records the network's genesis time, and makes keys forget a pod that is proven stopped.
+	GenesisLevel = 11
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = HistoryLevel
+	FeatureLevel = GenesisLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
