@@ -184,7 +184,8 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 	case changed:
 		require.NotEmpty(t, left, "a change without a record: %v", c)
 	case c.GetBeginSession() != nil, c.GetAdoptKeys() != nil, c.GetDiscloseKubeconfig() != nil, c.GetAllocate().GetDisclose(),
-		c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil:
+		c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil,
+		c.GetConfirmChain() != nil:
 		// their effect can be outside of the compared state
 	case c.GetObserveDeposits() != nil && len(left) > 1:
 		// observations in one command can cancel each other: included and reorged

@@ -75,7 +75,7 @@ func (s *keySearch) visit(a *fsmpb.Audit) bool {
 		return namesKey
 	}
 	switch a.GetAction() {
-	case audit.ActionGrant, audit.ActionFree, audit.ActionDrop, audit.ActionImportHistory:
+	case audit.ActionGrant, audit.ActionFree, audit.ActionDrop, audit.ActionImportHistory, audit.ActionConfirmChain:
 		return s.visitList(a)
 	case audit.ActionRestore, "restore.confirm":
 		return true

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -96,6 +97,9 @@ var commands = commandTable(
 	// The remote signer
 	row(signingTxn.decideSignatures, SignerLevel, afterRestore, nil),
 	row(signingTxn.importHistory, SignerLevel, duringRestore, nil),
+	row(signingTxn.confirmChain, GenesisLevel, afterRestore, func(*fsmpb.ConfirmChain) subject {
+		return subject{audit.ActionConfirmChain, ""}
+	}),
 	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
 	row(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
 	row(keyTxn.observeActivity, PoolLevel, afterRestore, nil),

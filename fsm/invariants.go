@@ -33,6 +33,7 @@ func (v *View) Check() error {
 	c.checkRestore()
 	c.checkStaging()
 	c.checkPauses()
+	c.checkAssumedSources()
 	c.checkKeystoreRequests()
 	c.checkCountedExits()
 	c.checkSubmittedExits()

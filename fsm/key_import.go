@@ -138,6 +138,7 @@ func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		k.Proof.RanElsewhere = true
 	}
 	w.putKey(k)
+	w.signing().dropSourceBound(k.GetPubkey())
 	w.record("key.proof", hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
 	w.endQuarantinesWithoutPod()
 	return Result{}

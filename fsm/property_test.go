@@ -177,7 +177,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawKeyring, drawReseal,
 		drawToken, drawSuspension,
 		drawPods, drawPods, drawLease,
-		drawAllocateToSigner, drawDecide, drawDecide, drawHistory,
+		drawAllocateToSigner, drawDecide, drawDecide, drawHistory, drawConfirmChain,
 		drawPause, drawActivity, drawNetwork,
 	}
 	return rapid.SampledFrom(draws).Draw(t, "kind")(t, w)

@@ -27,6 +27,7 @@ var (
 	refuseAttestationBelowWatermark = reason5(LowWatermark, "attestation-below-watermark", "key source target low-source low-target", "")
 	refuseAttestationEpochsInvalid  = reason3(Slashable, "attestation-epochs-invalid", "key source target", "")
 	refuseAttestationSlotDiffers    = reason2(Invalid, "attestation-slot-differs", "slot target", "")
+	refuseAttestationSourceAssumed  = reason3(LowWatermark, "attestation-source-assumed", "key source assumed", "")
 	refuseAttestationSourceLow      = reason3(Slashable, "attestation-source-low", "key source last", "")
 	refuseAttestationTargetUsed     = reason3(Slashable, "attestation-target-used", "key target last", "")
 	refuseBackupChecksumDiffers     = reason0(DamagedBackup, "backup-checksum-differs", "", "what is staged has another SHA-256")
@@ -67,6 +68,8 @@ var (
 		"a ciphertext of term %d, the keyring seals under %d")
 	refuseCiphertextVersionOutdated = reason3(StaleSeal, "ciphertext-version-outdated", "version oldest current",
 		"a ciphertext of term %d, taken are %d to %d")
+	refuseChainDisproved         = reason3(WrongState, "chain-disproved", "key source justified", "")
+	refuseChainHeadEarly         = reason3(WrongState, "chain-head-early", "key epoch head", "")
 	refuseCloudActionNotPossible = reason4(WrongState, "cloud-action-not-possible", "object state action states",
 		"%s is %s: %s is possible when it is %s")
 	refuseCloudActionUnknown = reason1(Invalid, "cloud-action-unknown", "action", "action %d of a logical cloud")

@@ -163,3 +163,11 @@ const (
 	// The suspension of an address also has the subjects that used it, and lifting a suspension revives no session.
 	suspensionsFollowThePerson rule = HistoryLevel
 )
+
+// These rules came with [GenesisLevel].
+const (
+	// A watermark's source is stored apart from those that were signed or imported.
+	sourcesAreAssumed rule = GenesisLevel
+	// A key whose other signers stopped before genesis gets no watermark. Before, it could not sign in epoch 0.
+	watermarksBeginAtGenesis rule = GenesisLevel
+)

@@ -80,7 +80,8 @@ func schema() *memdb.DBSchema {
 		tableSuspensions:  table(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
 		tablePersonMarks:  table(tablePersonMarks, func(m *fsmpb.PersonMark) []byte { return suspensionKey(m.GetEmail(), m.GetSubject()) }),
 
-		tableSigningHistory: table(tableSigningHistory, func(h *fsmpb.SigningHistory) []byte { return h.GetPubkey() }),
+		tableSigningHistory: table(tableSigningHistory, (*fsmpb.SigningHistory).GetPubkey,
+			partial(indexAssumed, hasAssumedSource, assumedSourceKey)),
 		tableSigningRefusals: table(tableSigningRefusals, signingRefusalKey,
 			partial(indexOrder, nil, func(r *fsmpb.SigningRefusal) []byte { return orderKey(r.GetSeq()) })),
 		tableRemotePods: table(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/stretchr/testify/require"
@@ -67,5 +68,23 @@ func (s *script) history() string {
 	a := h.GetAttestation()
 	text.addIf(h.GetBlock() != nil, "highest slot %d", h.GetBlock().GetSlot())
 	text.addIf(a != nil, "highest source %d, highest target %d", a.GetSource(), a.GetTarget())
+	text.addIf(h.GetAssumedSource() > 0, "assumed source %d", h.GetAssumedSource())
+	text.addIf(h.GetSourceBound() != nil, "chain confirmed until epoch %d", h.GetSourceBound().GetHeadEpoch())
 	return text.join()
+}
+
+// confirmChain also checks that a dry run gives the same answer.
+func (s *script) confirmChain() string {
+	c := &fsmpb.ConfirmChain{
+		Pubkeys: s.keys(), HeadSlot: s.args.numberOr("head", s.presentSlot()), JustifiedEpoch: s.args.number("justified"),
+		PresentSlot: s.presentSlot(), SlotsPerEpoch: scriptEpochSlots, SlotMs: slotMS,
+	}
+	foreseen, refusal := s.r.View().ForeseeConfirmation(c, s.r.wall)
+	result := s.submit(c)
+	require.Equal(s.t, refusal, result.Refusal)
+	counts, accepted := result.Value.(ChainConfirmed)
+	if accepted {
+		require.Equal(s.t, foreseen, counts)
+	}
+	return refusalOr(result.Refusal, fmt.Sprintf("%d lowered, %d unaffected, %d left out", counts.Lowered, counts.Unaffected, counts.LeftOut))
 }

@@ -66,6 +66,8 @@ var scriptCommands = map[string]func(*script) string{
 	"propose": (*script).propose,
 	"history": (*script).history,
 
+	"confirm-chain": (*script).confirmChain,
+
 	"create-cloud": (*script).createCloud,
 	"cloud":        (*script).cloud,
 	"install-key":  (*script).installKey,

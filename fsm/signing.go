@@ -41,13 +41,14 @@ import (
 //	unknown        known    The key is asked to sign a new message.                   decideAfterOthers
 //
 // The last transition first raises the history to a watermark: the end of the epoch in which the other party was proven to
-// have stopped. The source epoch is raised too, because waiting alone does not prevent a surround vote. The message is then
-// decided against the raised history. After a restore, the watermark also covers what the lost cluster signed in advance
-// ([restoreWatermark]).
+// have stopped. It also assumes a source epoch, because waiting alone does not prevent a surround vote (signing_source.go). The
+// message is then decided against the raised history. After a restore, the watermark also covers what the lost cluster signed in
+// advance ([restoreEnd]).
 //
 // # Invariants
 //
-//   - The slot and the epochs of a history never decrease, even when a file is imported or a backup is restored.
+//   - The slot and the epochs of a history never decrease, even when a file is imported or a backup is restored. Only an assumed
+//     source does, and only if an operator confirms the chain.
 //   - A new message is allowed only by a known history, which stores the message in the same log entry.
 //   - Every key that is with the remote signer has a history.
 //   - Decisions and changes of the holder are ordered by the log, so a pod gets no new message allowed after it lost the key.
@@ -169,13 +170,10 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 }
 
 // decideAfterOthers decides whether a key may sign a message after another party may have used the key. It first sets a low
-// watermark in the key's signing history, at the end of the epoch in which that party was proven to have stopped. It then
-// checks the message against that history.
+// watermark in the key's signing history, and then checks the message against that history.
 //
-// That epoch is not computed from the proof's timestamp, because the clock may have been wrong. Instead, the time that has
-// passed since the proof is subtracted from the current slot. The current slot is the request's slot or the leader's slot,
-// whichever is later, plus a margin. If those two slots differ by more than an epoch, one clock is wrong, and nothing is
-// stored.
+// The current slot is the request's slot or the leader's slot, whichever is later. If those two slots differ by more than an
+// epoch, one clock is wrong, and nothing is stored.
 func (w signingTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
@@ -185,19 +183,49 @@ func (w signingTxn) decideAfterOthers(
 	if max(slot, present)-min(slot, present) > length {
 		return nil, refuseSigningClocksDiffer(slot, present)
 	}
-	last := max(slot, present) + unknownMarginSlots
-	if c.GetSlotMs() > 0 {
-		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
-	}
+	raised := w.afterOthers(h, ChainTime{Slot: max(slot, present), SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()})
+	next, refusal := decideMessage(raised, r)
+	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
+}
+
+// afterOthers returns an unknown history with a low watermark at the end of the epoch in which the other party was proven to have
+// stopped. If that was before genesis, the party can have signed nothing, and no watermark is needed.
+//
+// That epoch is not computed from the proof's timestamp, because the clock may have been wrong. Instead, the time that has
+// passed since the proof is subtracted from the current slot, and a margin is added.
+func (w signingTxn) afterOthers(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.SigningHistory {
+	last := slotBefore(now.Slot+unknownMarginSlots, w.sinceOthersStopped(w.key(h.GetPubkey())), now.SlotMS)
 	if w.follows(restoresEndInABarrier) {
-		now := ChainTime{Slot: max(slot, present), SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
-		last = max(last, restoreWatermark(w.meta, now))
+		last = max(last, restoreEnd(w.meta, now))
+	}
+	isEmpty := h.GetAttestation() == nil && h.GetBlock() == nil
+	if last < 0 && isEmpty && w.follows(watermarksBeginAtGenesis) {
+		return &fsmpb.SigningHistory{Pubkey: h.GetPubkey()}
 	}
 	// Never set the watermark below an epoch that is already in the history. An imported history can show that the key still
 	// signed after the other party was supposedly stopped.
-	raised := endUnknownHistory(h, max(last/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length), length)
-	next, refusal := decideMessage(raised, r)
-	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
+	length := now.SlotsPerEpoch
+	epoch := max(uint64(max(0, last))/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length)
+	if !w.follows(sourcesAreAssumed) {
+		return endUnknownHistory(h, epoch, length)
+	}
+	return assumeWatermark(h, epoch, length)
+}
+
+// beforeGenesis stands for any slot below 0.
+const beforeGenesis = -1
+
+// slotBefore returns the slot that was ms milliseconds before a slot, or [beforeGenesis]. It subtracts nothing if the length of a
+// slot is unknown.
+func slotBefore(slot, ms, slotMS uint64) int64 {
+	passed := uint64(0)
+	if slotMS > 0 {
+		passed = ms / slotMS
+	}
+	if passed > slot {
+		return beforeGenesis
+	}
+	return int64(slot - passed) //nolint:gosec // slots are far below 2^63
 }
 
 // sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have stopped, or 0 if that is
@@ -220,12 +248,12 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
 	switch {
-	case refusal == nil:
+	case refusal == nil, refusal.Code == LowWatermark:
 	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
 		return refuseBlockBelowWatermark(h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
 	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
 		return refuseAttestationBelowWatermark(
-			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), last.GetSource(), last.GetTarget())
+			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), LowestSource(h), last.GetTarget())
 	}
 	return refusal
 }

@@ -96,7 +96,7 @@ func (w signingTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	switch {
 	case h == nil && remote:
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(w.meta, k)}
-	case h != nil && !remote && !h.GetUnknown():
+	case h != nil && !remote && (!h.GetUnknown() || h.GetSourceBound() != nil):
 		h = copyHistory(h)
 		h.Unknown = true
 	default:

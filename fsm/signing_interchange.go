@@ -49,7 +49,7 @@ func (w signingTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
 		return refuseKeyShared(hexName(h.GetPubkey()))
 	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()),
-		!isRoot(a.GetSigningRoot()):
+		!isRoot(a.GetSigningRoot()), h.GetAssumedSource() > 0:
 		return refuseImportedHistoryInvalid(hexName(h.GetPubkey()))
 	}
 	return nil
@@ -70,8 +70,8 @@ func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, now ChainTime) *f
 	}
 	leftWithThisExport := k.GetRetiredReason() == RetiredExported && k.GetRetiredDetail() == exportID
 	if !h.GetUnknown() && (k.GetRetiredReason() == "" || leftWithThisExport) {
-		return h
+		return withoutAssumption(h)
 	}
 	last := max(now.Slot+unknownMarginSlots, v.RestoreWatermark(now))
-	return endUnknownHistory(h, last/now.SlotsPerEpoch, now.SlotsPerEpoch)
+	return endUnknownHistory(withoutAssumption(h), last/now.SlotsPerEpoch, now.SlotsPerEpoch)
 }

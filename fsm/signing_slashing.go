@@ -37,9 +37,12 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 		return nil, refuseAttestationTargetUsed(h.GetPubkey(), a.GetTarget(), last.GetTarget())
 	case last != nil && a.GetSource() < last.GetSource():
 		return nil, refuseAttestationSourceLow(h.GetPubkey(), a.GetSource(), last.GetSource())
+	case a.GetSource() < h.GetAssumedSource():
+		return nil, refuseAttestationSourceAssumed(h.GetPubkey(), a.GetSource(), h.GetAssumedSource())
 	}
 	next := copyHistory(h)
 	next.Attestation = a
+	next.AssumedSource = 0
 	return next, nil
 }
 
@@ -64,6 +67,7 @@ func mergeHistory(h, other *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	next.Block = mergeBlocks(h.GetBlock(), other.GetBlock())
 	next.Attestation = mergeAttestations(h.GetAttestation(), other.GetAttestation())
+	setAssumedSource(next, max(h.GetAssumedSource(), other.GetAssumedSource()))
 	return next
 }
 
@@ -97,8 +101,10 @@ func mergeAttestations(a, b *fsmpb.SignedAttestation) *fsmpb.SignedAttestation {
 	return highest
 }
 
+// copyHistory leaves out the SourceBound, which holds only for an unchanged history.
 func copyHistory(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{
 		Pubkey: h.GetPubkey(), Unknown: h.GetUnknown(), Block: h.GetBlock(), Attestation: h.GetAttestation(),
+		AssumedSource: h.GetAssumedSource(),
 	}
 }

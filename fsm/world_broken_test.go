@@ -62,11 +62,18 @@ var brokenRules = map[string]brokenRule{
 	"disputed owners are unpaid":  {"restore_disputes.go", "w.follows(disputesMoveNoMoney)", "false"},
 	"disputed builders are cut":   {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
 	"the lower cap holds":         {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},
+
+	"a source is assumed":         {"signing_slashing.go", "case a.GetSource() < h.GetAssumedSource():", "case false:"},
+	"exports keep the assumption": {"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext"},
+	"a lagging head is refused":   {"signing_source.go", "case bound.GetHeadEpoch() < epoch:", "case false:"},
+	"a change ends the bound":     {"signing_slashing.go", "h.GetAssumedSource(),\n", "h.GetAssumedSource(), SourceBound: h.GetSourceBound(),\n"},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.
 var secondGuards = map[string]brokenRule{
 	"bans carry over": {"restore_sides.go", `"no_keystores pause_on_slashing"`, `"pause_on_slashing"`},
+	// The invariant would end the history before the harm.
+	"a change ends the bound": {"signing_source.go", "if h.GetSourceBound() != nil && (", "if false && ("},
 }
 
 func brokenBuilds() brokenbuild.Set {

@@ -36,6 +36,7 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	playRareHistories(t)
 	reached := playIncidents(t)
 	t.Log("histories with each event after a restore:", reached)
+	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
 	for _, event := range []string{"keystore", "remote signature", "shared signature", "export", "import", "deposit", "replacement"} {
 		require.NotZero(t, reached[event], "a cluster that refuses everything would pass: no history has a %s after a restore", event)
 	}
@@ -52,16 +53,17 @@ func playIncidents(t *testing.T) map[string]int {
 		players.Go(func() {
 			for n := begun.Add(1); n <= *worldHistories && !t.Failed(); n = begun.Add(1) {
 				seed := *firstHistory + n - 1
-				steps := incident(seed)
-				w := play(t, FeatureLevel, seed, steps)
-				if w.fault != nil {
-					t.Error(shortest(t, FeatureLevel, seed, steps, w.fault.harm))
+				for _, steps := range incidents(seed) {
+					w := play(t, FeatureLevel, seed, steps)
+					if w.fault != nil {
+						t.Error(shortest(t, FeatureLevel, seed, steps, w.fault.harm))
+					}
+					counting.Lock()
+					for event := range w.reached {
+						reached[event]++
+					}
+					counting.Unlock()
 				}
-				counting.Lock()
-				for event := range w.reached {
-					reached[event]++
-				}
-				counting.Unlock()
 			}
 		})
 	}
@@ -70,6 +72,14 @@ func playIncidents(t *testing.T) map[string]int {
 		t.FailNow()
 	}
 	return reached
+}
+
+// incidents returns the histories of a seed. Every fourth seed has a second one, on a chain that stalls.
+func incidents(seed uint64) [][]step {
+	if seed%4 == 0 {
+		return [][]step{incident(seed), stalledIncident(seed)}
+	}
+	return [][]step{incident(seed)}
 }
 
 // rareHistories are those that random ones reach too rarely.
@@ -85,6 +95,11 @@ var rareHistories = []string{
 	// A pod is released while its key has to wait, so that the discarded state or the backup still lists it.
 	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume bar-namespace restore-last confirm",
 	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume bar-namespace backup restore-last confirm",
+	// Within the epoch of a confirmed chain, a key gets another signer, which votes on another chain.
+	"import-new lead stall wait wait confirm-stopped chain-check wait remote release confirm-chain ask-a stray duties follow release " +
+		"wait remote duties",
+	"remote lead mine lead stall wait wait backup restore-last confirm wait wait confirm-chain elsewhere stray duties follow resume " +
+		"wait duties",
 	// A new cluster revokes a token, and then gets a newer backup that has it.
 	"grant-all backup create-token backup total-loss revoke-token restore-last confirm",
 	// Two backups come from different histories, or lack what only the lost disks knew.
@@ -236,6 +251,9 @@ var actions = map[string]func(*world){
 	"create-token": (*world).createToken, "revoke-token": (*world).revokeToken, "remove-kek": func(w *world) { w.removeKEK(w.newID()) },
 	"replace-recipient": (*world).replaceFeeRecipient, "bar-namespace": (*world).barNamespace, "delete-pool": (*world).deletePool,
 	"reconcile": (*world).reconcile, "distrust-builder": (*world).distrustBuilder,
+
+	"stall": (*world).stallChain, "heal": (*world).healChain, "confirm-chain": (*world).confirmChain, "rejoin": (*world).rejoin,
+	"stray": func(w *world) { w.straying = true }, "follow": func(w *world) { w.straying = false },
 
 	"backup":        (*world).backup,
 	"restore-last":  func(w *world) { w.restore(w.latestBackup(0)) },
@@ -406,6 +424,11 @@ type world struct {
 	serial  uint64
 	fences  map[uint64]bool
 	backups []worldBackup
+	stalls  []stall
+	// straying is set while all signers follow another chain than the servers' beacon nodes.
+	straying bool
+	// confirmed has the keys whose assumed source an operator has lowered.
+	confirmed map[string]bool
 	// thorough histories check the invariants after every command, and compare two replicas.
 	thorough bool
 	reached  map[string]bool
@@ -426,6 +449,7 @@ func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
 	w = &world{
 		users: newUsers(), payments: newPayments(), memory: newMemory(), wishes: newWishes(), t: faultReporter{t}, level: level,
 		grants: newGrants(), slot: 40, fences: map[uint64]bool{}, thorough: seed%32 == 0, reached: map[string]bool{},
+		confirmed: map[string]bool{},
 	}
 	defer func() {
 		switch found := recover().(type) {

@@ -170,7 +170,10 @@ func (w *world) duties() {
 func (w *world) messages(slot uint64, anySource bool) []*fsmpb.SigningRequest {
 	root := sumOf([]byte(w.newID()))
 	target := slot / testSlotsPerEpoch
-	source := target - 1
+	source := w.justifiedIn(target)
+	if w.straying {
+		source = target - 1
+	}
 	if anySource && w.oneIn(4) {
 		source -= w.random.Uint64N(4)
 	}
@@ -199,6 +202,7 @@ func (w *world) signRemotely(p *fsmpb.Pod, present, slot uint64, event string) {
 			}
 			if refusal == nil {
 				w.reach(event)
+				w.noteVote(key, r.GetAttestation())
 				w.checkUse(key, "the signer")
 				w.publish(string(key), r)
 			}

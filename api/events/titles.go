@@ -87,6 +87,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"key.exit":                   "Exit signed",
 	"key.export":                 "Key exported",
 	"key.free":                   "Key freed",
+	"key.confirm-chain":          "Chain of former signers confirmed",
 	"key.history":                "Signing history imported",
 	"key.import":                 "Key imported",
 	"key.move":                   "Key moved to another pool",

@@ -18,7 +18,14 @@ const (
 	ActionDrop = "allocation.drop"
 	// ActionImportHistory lists the keys whose signing history was changed by an import.
 	ActionImportHistory = "key.history"
+	// ActionConfirmChain lists the keys whose assumed source an operator has lowered.
+	ActionConfirmChain = "key.confirm-chain"
 )
+
+// ConfirmedChain returns what follows the number of keys in the detail of [ActionConfirmChain].
+func ConfirmedChain(justifiedEpoch, headSlot uint64) string {
+	return fmt.Sprintf(", justified epoch %d at slot %d", justifiedEpoch, headSlot)
+}
 
 const keyListPrefix = "; ordinals "
 
@@ -70,7 +77,7 @@ func firstRange(sorted []uint32) (text string, length int) {
 // CutKeyList separates a detail from its list of keys. The list is empty if the record has none.
 func CutKeyList(action, detail string) (rest string, list KeyList) {
 	switch action {
-	case ActionGrant, ActionFree, ActionDrop, ActionImportHistory:
+	case ActionGrant, ActionFree, ActionDrop, ActionImportHistory, ActionConfirmChain:
 		at := strings.LastIndexByte(detail, ' ') + 1
 		if before, found := strings.CutSuffix(detail[:at], keyListPrefix); found {
 			return before, KeyList(detail[at:])

@@ -1,0 +1,231 @@
+package fsm
+
+import (
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// This file handles the source epoch that a watermark assumes.
+//
+// A former signer that stopped in epoch 100 may have voted with the source 99. A later vote with a lower source would surround
+// that one, so the watermark assumes it. If the chain has justified only epoch 90, the key cannot attest until the chain
+// justifies again, and a chain that needs this key never will.
+//
+// The assumption is right if the former signer followed another chain, which only the operator can know. If she confirms that it
+// followed the chain of the servers' beacon nodes, its source was at most 90. That holds only for votes up to the epoch of the
+// beacon nodes' head, so the head must be in epoch 100 or later.
+//
+// A history therefore keeps three things apart:
+//
+//   - Attestation.Source was signed or imported. It never decreases.
+//   - AssumedSource comes from a watermark. A confirmation lowers it, and the next signed attestation ends it.
+//   - SourceBound is a confirmation for a history that has no watermark yet. It says nothing about a later signer, so every
+//     change of the history deletes it ([copyHistory]).
+
+// indexAssumed has the histories with an assumed source, the highest first.
+const indexAssumed = "assumed"
+
+func hasAssumedSource(h *fsmpb.SigningHistory) bool { return h.GetAssumedSource() > 0 }
+
+func assumedSourceKey(h *fsmpb.SigningHistory) []byte {
+	return append(orderKey(^h.GetAssumedSource()), h.GetPubkey()...)
+}
+
+// LowestSource returns the lowest source epoch that the history allows for a new attestation.
+func LowestSource(h *fsmpb.SigningHistory) uint64 {
+	return max(h.GetAttestation().GetSource(), h.GetAssumedSource())
+}
+
+// AssumedAbove returns the histories whose assumed source is above an epoch.
+func (v *View) AssumedAbove(epoch uint64) (list []*fsmpb.SigningHistory) {
+	for h := range rows[*fsmpb.SigningHistory](v.txn, tableSigningHistory, indexAssumed) {
+		if h.GetAssumedSource() <= epoch {
+			break
+		}
+		list = append(list, h)
+	}
+	return list
+}
+
+// assumeWatermark is like [endUnknownHistory], but stores the watermark's source as assumed.
+func assumeWatermark(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmpb.SigningHistory {
+	next := endUnknownHistory(h, epoch, slotsPerEpoch)
+	assumed := LowestSource(next)
+	if bound := h.GetSourceBound(); bound != nil && bound.GetHeadEpoch() >= epoch {
+		assumed = min(assumed, bound.GetJustifiedEpoch())
+	}
+	next.Attestation = &fsmpb.SignedAttestation{Source: h.GetAttestation().GetSource(), Target: epoch}
+	setAssumedSource(next, assumed)
+	return next
+}
+
+// setAssumedSource stores no assumption that the signed source covers.
+func setAssumedSource(h *fsmpb.SigningHistory, epoch uint64) {
+	h.AssumedSource = 0
+	if epoch > h.GetAttestation().GetSource() {
+		h.AssumedSource = epoch
+	}
+}
+
+// withoutAssumption returns a history for another signer, which knows only one source.
+func withoutAssumption(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
+	next := copyHistory(h)
+	next.AssumedSource = 0
+	if source := LowestSource(h); source > h.GetAttestation().GetSource() {
+		next.Attestation = &fsmpb.SignedAttestation{Source: source, Target: h.GetAttestation().GetTarget()}
+	}
+	return next
+}
+
+// ChainConfirmed is the result of a ConfirmChain command.
+type ChainConfirmed struct {
+	// Lowered counts the keys that may now attest with the justified epoch as their source.
+	Lowered int
+	// Unaffected counts the keys that already could.
+	Unaffected int
+	// LeftOut counts the keys that another party may still use, and those that are not in use.
+	LeftOut int
+}
+
+// confirmChain records an operator's confirmation that the keys' former signers followed the chain of the servers' beacon nodes.
+// If one key is refused, none is changed. Repeating the command changes nothing more.
+func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
+	bounded, counts, refusal := w.planConfirmation(c)
+	if refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	pubkeys := make([][]byte, len(bounded))
+	for i, h := range bounded {
+		mustInsert(w.txn, tableSigningHistory, h)
+		pubkeys[i] = h.GetPubkey()
+	}
+	if len(pubkeys) > 0 {
+		w.recordKeys(audit.ActionConfirmChain, "", pubkeys, audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
+	}
+	return Result{Value: counts}
+}
+
+// ForeseeConfirmation returns what the command would do at the wall time wallMS, or its refusal.
+func (v *View) ForeseeConfirmation(c *fsmpb.ConfirmChain, wallMS int64) (ChainConfirmed, *Refusal) {
+	w := &entryTxn{txn: v.txn, meta: v.Meta(), cmd: &fsmpb.Command{WallMs: wallMS}}
+	if refusal := refuseDuringRestore(w.meta); refusal != nil {
+		return ChainConfirmed{}, refusal
+	}
+	_, counts, refusal := w.signing().planConfirmation(c)
+	return counts, refusal
+}
+
+// planConfirmation returns the histories that the command changes.
+func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.SigningHistory, counts ChainConfirmed, _ *Refusal) {
+	length := c.GetSlotsPerEpoch()
+	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
+	if length == 0 || length > maxSlotsPerEpoch || slot > maxSlot {
+		return nil, counts, refuseSigningClockInvalid(slot, length)
+	}
+	keys, refusal := w.keysToConfirm(c)
+	if refusal != nil {
+		return nil, counts, refusal
+	}
+	now := ChainTime{Slot: slot, SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
+	bound := &fsmpb.SourceBound{JustifiedEpoch: c.GetJustifiedEpoch(), HeadEpoch: c.GetHeadSlot() / length}
+	var early *Refusal
+	for _, k := range keys {
+		h := w.signingHistory(k.GetPubkey())
+		if signed := h.GetAttestation().GetSource(); signed > bound.GetJustifiedEpoch() {
+			return nil, counts, refuseChainDisproved(k.GetPubkey(), signed, bound.GetJustifiedEpoch())
+		}
+		if !w.othersHaveStopped(k) {
+			counts.LeftOut++
+			continue
+		}
+		next := w.nextWatermark(k, now)
+		switch epoch := next.GetAttestation().GetTarget(); {
+		case next.GetAssumedSource() <= bound.GetJustifiedEpoch():
+			counts.Unaffected++
+		case bound.GetHeadEpoch() < epoch:
+			early = refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
+		default:
+			counts.Lowered++
+			bounded = append(bounded, boundSource(h, bound))
+		}
+	}
+	return bounded, counts, early
+}
+
+// keysToConfirm returns the keys that the command names, without duplicates.
+func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *Refusal) {
+	pool, refusal := w.pools().requirePool(c.GetPool())
+	if refusal != nil {
+		return nil, refusal
+	}
+	if c.GetAll() || c.GetPool() != "" {
+		for k := range w.view().Keys(nil) {
+			// A retired key can have gone on signing elsewhere, which says nothing about the others.
+			if k.GetRetiredReason() == "" && (c.GetAll() || PoolID(k) == pool.GetId()) {
+				keys = append(keys, k)
+			}
+		}
+		return keys, nil
+	}
+	seen := make(map[string]bool)
+	for _, pubkey := range c.GetPubkeys() {
+		k := w.key(pubkey)
+		if k == nil {
+			return nil, refuseKeyUnknown(hexName(pubkey))
+		}
+		if !seen[string(pubkey)] {
+			keys = append(keys, k)
+		}
+		seen[string(pubkey)] = true
+	}
+	return keys, nil
+}
+
+// othersHaveStopped reports whether the key is in use or about to be, and all its signers but the remote signer have stopped.
+func (w signingTxn) othersHaveStopped(k *fsmpb.Key) bool {
+	confirmedStopped := IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !IsContradicted(k)
+	return confirmedStopped || k.GetState() == fsmpb.KeyState_KEY_STATE_FREE || w.view().IsWithSigner(k)
+}
+
+// nextWatermark returns the history against which the remote signer would now decide a message of the key.
+func (w signingTxn) nextWatermark(k *fsmpb.Key, now ChainTime) *fsmpb.SigningHistory {
+	h := w.view().SigningHistory(k.GetPubkey())
+	switch {
+	case h == nil && neverSigned(w.meta, k):
+		return nil
+	case h == nil, h.GetUnknown():
+		return w.afterOthers(w.signingHistory(k.GetPubkey()), now)
+	}
+	return h
+}
+
+func boundSource(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.SigningHistory {
+	next := copyHistory(h)
+	setAssumedSource(next, min(h.GetAssumedSource(), bound.GetJustifiedEpoch()))
+	if h.GetUnknown() {
+		next.SourceBound = bound
+	}
+	return next
+}
+
+// dropSourceBound deletes a confirmation, because the key has or has had a signer that it does not cover.
+func (w signingTxn) dropSourceBound(pubkey []byte) {
+	if h := w.signingHistory(pubkey); h.GetSourceBound() != nil {
+		mustInsert(w.txn, tableSigningHistory, copyHistory(h))
+	}
+}
+
+// checkAssumedSources checks that only a watermark has an assumed source, and that only a history without one has a bound.
+func (c *checker) checkAssumedSources() {
+	for h := range lowerBound[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
+		last := h.GetAttestation()
+		if assumed := h.GetAssumedSource(); assumed > 0 && (assumed <= last.GetSource() || assumed >= last.GetTarget()) {
+			c.failf("key %x has the assumed source %d beside the attestation %v", h.GetPubkey(), assumed, last)
+		}
+		k := c.view.Key(h.GetPubkey())
+		inKeystore := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && !c.view.IsWithSigner(k)
+		if h.GetSourceBound() != nil && (!h.GetUnknown() || inKeystore) {
+			c.failf("key %x has a confirmed chain, but also a watermark or a keystore", h.GetPubkey())
+		}
+	}
+}
