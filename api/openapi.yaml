@@ -482,6 +482,33 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ImportedHistories"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/confirm-chain:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: confirmChain
+      tags: [keys]
+      summary: Confirm that former signers followed the beacon nodes' chain
+      description: |
+        Lowers the source epoch that the keys' watermarks assume to the justified epoch, so that
+        the keys can attest while the chain justifies nothing. If a former signer voted on another
+        chain, its key can be slashed. All or none. Refused (409 `wrong-state`) while the beacon
+        nodes disagree or their head is before a key's watermark, and if a key has a signed or
+        imported source above the justified epoch. Role: admin.
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the confirmation, and change nothing."}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ChainConfirmation"}
+      responses:
+        "200":
+          description: What was confirmed, or with `dryRun` would be.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ConfirmedChain"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/export-history:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -4180,6 +4207,11 @@ components:
           description: |
             No earlier holder attested with a later source: usually the justified epoch. If it
             is missing, use the epoch before that of the low watermark.
+        beforeGenesis:
+          type: boolean
+          description: |
+            No earlier holder can have signed, because the chain has not begun by the leader's clock.
+            The file needs no watermark if the caller's clock is before genesis too.
     PendingAllocation:
       type: object
       additionalProperties: false
@@ -4561,6 +4593,7 @@ components:
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
         activeEpoch: {type: integer, format: int64, description: "The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine."}
         uses: {$ref: "#/components/schemas/KeyUses"}
+        assumedSource: {$ref: "#/components/schemas/AssumedSource"}
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
         depositQueue: {$ref: "#/components/schemas/QueuePlace"}
@@ -4737,6 +4770,35 @@ components:
         keys: {type: integer, description: Number of deposits.}
         amountGwei: {type: integer, format: int64, description: Amount of each deposit.}
         withdrawalAddress: {type: string, description: Absent for BLS credentials.}
+    ChainConfirmation:
+      type: object
+      additionalProperties: false
+      description: Names keys in exactly one way.
+      properties:
+        pubkeys: {type: array, items: {type: string}, description: "At most 1,000."}
+        pool: {type: string, description: All keys of this pool that are not retired.}
+        all: {type: boolean, description: All keys that are not retired.}
+    ConfirmedChain:
+      type: object
+      additionalProperties: false
+      required: [justifiedEpoch, headSlot, lowered, unaffected, leftOut]
+      properties:
+        justifiedEpoch: {type: integer, format: int64}
+        headSlot: {type: integer, format: int64}
+        lowered: {type: integer, description: Keys that can now attest with the justified epoch as their source.}
+        unaffected: {type: integer, description: Keys that already could.}
+        leftOut: {type: integer, description: "Keys that are not in use, that a pod has as keystores, or whose former signer may still run."}
+    AssumedSource:
+      type: object
+      additionalProperties: false
+      description: |
+        A former signer may have voted with this source epoch, so the remote signer refuses lower
+        ones. Only the answer for a single key has it.
+      required: [epoch]
+      properties:
+        epoch: {type: integer, format: int64}
+        problem: {type: string, description: "Set once the chain has stayed below that epoch for two epochs."}
+        command: {type: string, description: Ends the problem.}
     KeyUses:
       type: object
       additionalProperties: false

@@ -97,6 +97,12 @@ var (
 		when: "for a minute, a pod's validator client has refused another " +
 			"[setting of its pool](../validators/shared-pools.md#what-the-proxy-does), or the removal of one",
 	})
+	SourceNotJustified = declare(Kind{
+		code: "source-not-justified", severity: critical, area: wire.AreaKeys,
+		alert: generalAlert, runbook: "keys-wait-for-the-chain",
+		when:  "for two epochs the chain has stayed below the [source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify)",
+		notes: []string{"It replaces the items about missed duties of these keys' pods and pools."},
+	})
 	SigningPaused = declare(Kind{
 		code: "signing-paused", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardSigningPaused", runbook: "signing-is-paused",

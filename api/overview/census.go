@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -48,6 +49,7 @@ type census struct {
 	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
 	// client was stopped.
 	contradicted map[uint32][]*fsmpb.Key
+	sourceWait   sourceWait
 }
 
 type namespaceCounts struct {
@@ -67,7 +69,7 @@ func (c *census) outdated(view *fsm.View, now time.Time) bool {
 	return age >= time.Duration(c.rows-freeRows)*reusePerRow && (age >= censusLife || view.Meta().GetAppliedIndex() != c.index)
 }
 
-func takeCensus(view *fsm.View, all *shares.Shares, now time.Time) *census {
+func takeCensus(view *fsm.View, all *shares.Shares, chain beacon.Finality, now time.Time) *census {
 	c := &census{
 		taken: now, index: view.Meta().GetAppliedIndex(), contradicted: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
@@ -77,6 +79,7 @@ func takeCensus(view *fsm.View, all *shares.Shares, now time.Time) *census {
 	c.countRequests(view)
 	c.countClouds(view)
 	c.countUnconfirmedKeys(view)
+	c.findSourceWait(view, chain)
 	c.checkKubernetesClusters(view)
 	c.checkIdentities(view)
 	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {

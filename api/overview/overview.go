@@ -123,17 +123,17 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	view := s.node.View()
 	status := s.node.Status()
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all()}
+	watched := s.watchChain(next, view)
 	if next.outdated(view, now) {
-		next.census = takeCensus(view, s.shares, now)
+		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
 	}
 	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
-	watched := s.watchChain(next, view)
 	next.gloas = s.gloasDate(next.outlook)
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
-	next.items = s.due(now, slices.Concat(
+	next.items = s.due(now, next.sourceWait.replace(slices.Concat(
 		next.leaderItems(status, s.node.Checks),
 		next.commitItems(status), next.memberItems(), next.backupItems(), restoreItems(view), disputeItems(view),
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
@@ -146,7 +146,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.mispaidItems(), next.confirmationItems(), next.unverifiedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
-	))
+	)))
 	next.blameCluster(s.cfg.Epoch)
 	next.blameKubernetes()
 	s.last = next

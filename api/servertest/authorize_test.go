@@ -55,6 +55,7 @@ var routeRights = map[string]rights{
 	"POST /v1/keys/import":                         {"admin", nothing, nothing},
 	"POST /v1/keys/import-history":                 {"admin operator", nothing, nothing},
 	"POST /v1/keys/export":                         {"admin", nothing, nothing},
+	"POST /v1/keys/confirm-chain":                  {"admin", nothing, nothing},
 	"POST /v1/keys/missing-deposits":               {"admin", nothing, nothing},
 	"POST /v1/keys/export-history":                 {"admin operator", nothing, nothing},
 	"POST /v1/keys/{pubkey}/confirm-stopped":       {"admin operator", nothing, nothing},

@@ -67,6 +67,7 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 		w.Ordinal = int64(k.GetOrdinal())
 	}
 	s.showSigning(&w, c.View, k)
+	w.AssumedSource = s.assumedSourceOf(c.View, k)
 	return httpserver.OK(w), nil
 }
 

@@ -81,6 +81,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/keys/export", admins.NoSessions(), onLeader, httpserver.WithBody(s.exportKeys)),
 		op(post, "/v1/keys/import-history", changers.NoSessions(), onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers.WithSessions(), onLeader, httpserver.WithBody(s.exportHistory)),
+		op(post, "/v1/keys/confirm-chain", admins.NoSessions(), onLeader, httpserver.WithBody(s.confirmChain), "dryRun"),
 		op(post, "/v1/keys/{pubkey}/confirm-stopped", keyChangers.WithSessions(), onLeader, httpserver.WithBody(s.confirmStopped)),
 		op(get, "/v1/keys/{pubkey}/exit", keyChangers.WithSessions(), onLeader, s.previewExit),
 		op(post, "/v1/keys/{pubkey}/exit", keyChangers.NoSessions(), onLeader, httpserver.WithBody(s.exitValidator)),

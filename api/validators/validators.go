@@ -103,6 +103,10 @@ type Config struct {
 	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot is the first slot of the
 	// epoch in which they are made. The function is nil without a beacon node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
+	// AgreedChain returns the head and the justified epoch, if the beacon nodes agree. It is nil without a beacon node.
+	AgreedChain func(context.Context) (beacon.Justified, error)
+	// ChainSummary returns what this node has last read from the beacon chain, or nil. It is nil without a beacon node.
+	ChainSummary func() *beacon.Summary
 	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.

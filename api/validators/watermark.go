@@ -73,12 +73,19 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 		SecondsPerSlot: chain.SecondsPerSlot, SlotsPerEpoch: chain.SlotsPerEpoch,
 		Slot: httpserver.Int(view.RestoreWatermark(chain.timeAt(time.Now()))),
 	}
+	margin := time.Duration(watermarkMargin*chain.SecondsPerSlot) * time.Second
+	mayHaveSigned := !time.Now().Add(margin).Before(chain.GenesisTime)
 	for _, pubkey := range a.GetKeys() {
-		w.Slot = max(w.Slot, chain.signedUntil(view.SigningHistory(pubkey)))
+		h := view.SigningHistory(pubkey)
+		w.Slot = max(w.Slot, chain.signedUntil(h))
+		mayHaveSigned = mayHaveSigned || h.GetAttestation() != nil || h.GetBlock() != nil
 		if ms := view.Key(pubkey).GetProvenWallMs(); ms > 0 {
-			w.Slot = max(w.Slot, chain.slotAt(time.UnixMilli(ms))+watermarkMargin)
+			stopped := time.UnixMilli(ms).Add(margin)
+			w.Slot = max(w.Slot, chain.slotAt(stopped))
+			mayHaveSigned = mayHaveSigned || !stopped.Before(chain.GenesisTime)
 		}
 	}
+	w.BeforeGenesis = !mayHaveSigned && w.Slot == 0
 	w.SourceEpoch = s.sourceEpoch(ctx, view, a, max(w.Slot, chain.slotAt(time.Now())))
 	return w
 }
@@ -88,7 +95,7 @@ const justifiedTimeout = 2 * time.Second
 
 // sourceEpoch returns the source epoch for the low watermarks. It is an upper bound for the source of every attestation that
 // the keys' previous holders can have signed up to the given slot. The bound is the chain's justified epoch or the highest
-// source epoch in the keys' signing histories, whichever is higher.
+// signed or assumed source in the keys' histories, whichever is higher.
 //
 // The result is nil if the justified epoch is unknown. The pod that receives the keys then assumes the highest possible source
 // epoch. That is safe, but the pod cannot attest while the chain fails to justify new epochs.
@@ -103,7 +110,7 @@ func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allo
 		return nil // The controller for exits logs and measures failures of the beacon node.
 	}
 	for _, pubkey := range a.GetKeys() {
-		source = max(source, view.SigningHistory(pubkey).GetAttestation().GetSource())
+		source = max(source, fsm.LowestSource(view.SigningHistory(pubkey)))
 	}
 	return new(httpserver.Int(source))
 }

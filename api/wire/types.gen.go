@@ -1778,6 +1778,17 @@ type Assignments struct {
 	ClusterID    string       `json:"clusterId"`
 }
 
+// AssumedSource A former signer may have voted with this source epoch, so the remote signer refuses lower
+// ones. Only the answer for a single key has it.
+type AssumedSource struct {
+	// Command Ends the problem.
+	Command string `json:"command,omitempty,omitzero"`
+	Epoch   int64  `json:"epoch"`
+
+	// Problem Set once the chain has stayed below that epoch for two epochs.
+	Problem string `json:"problem,omitempty,omitzero"`
+}
+
 // Attempt defines model for Attempt.
 type Attempt struct {
 	FeeCapWei int64  `json:"feeCapWei"`
@@ -1981,6 +1992,18 @@ type CertificateStatus struct {
 	RequestName string           `json:"requestName,omitempty,omitzero"`
 	Serial      string           `json:"serial,omitempty,omitzero"`
 	State       CertificateState `json:"state"`
+}
+
+// ChainConfirmation Names keys in exactly one way.
+type ChainConfirmation struct {
+	// All All keys that are not retired.
+	All bool `json:"all,omitempty,omitzero"`
+
+	// Pool All keys of this pool that are not retired.
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// Pubkeys At most 1,000.
+	Pubkeys []string `json:"pubkeys,omitempty,omitzero"`
 }
 
 // ChainDuties Duties as the beacon chain recorded them. Absent without a beacon node. Limited callers get their pods and proposals.
@@ -2396,6 +2419,21 @@ type Confirmation struct {
 
 	// Needed Its --confirm-attestations.
 	Needed int `json:"needed"`
+}
+
+// ConfirmedChain defines model for ConfirmedChain.
+type ConfirmedChain struct {
+	HeadSlot       int64 `json:"headSlot"`
+	JustifiedEpoch int64 `json:"justifiedEpoch"`
+
+	// LeftOut Keys that are not in use, that a pod has as keystores, or whose former signer may still run.
+	LeftOut int `json:"leftOut"`
+
+	// Lowered Keys that can now attest with the justified epoch as their source.
+	Lowered int `json:"lowered"`
+
+	// Unaffected Keys that already could.
+	Unaffected int `json:"unaffected"`
 }
 
 // ConnectionTLS Turns TLS on. Each text is PEM of at most 64 KiB.
@@ -2900,6 +2938,10 @@ type Key struct {
 	// all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
 	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
+
+	// AssumedSource A former signer may have voted with this source epoch, so the remote signer refuses lower
+	// ones. Only the answer for a single key has it.
+	AssumedSource AssumedSource `json:"assumedSource,omitempty,omitzero"`
 
 	// CurrentCredentials The validator's withdrawal credentials, as the beacon chain last showed them, or else as its deposit set them. Absent if they are unknown.
 	CurrentCredentials string `json:"currentCredentials,omitempty,omitzero"`
@@ -4640,6 +4682,10 @@ type SigningRefusals struct {
 // SlashingProtection Data for a slashing protection file (EIP-3076). Its low watermark is the later one
 // of `slot` and the present slot by the caller's clock.
 type SlashingProtection struct {
+	// BeforeGenesis No earlier holder can have signed, because the chain has not begun by the leader's clock.
+	// The file needs no watermark if the caller's clock is before genesis too.
+	BeforeGenesis bool `json:"beforeGenesis,omitempty,omitzero"`
+
 	// GenesisTime In Unix seconds.
 	GenesisTime           int64  `json:"genesisTime"`
 	GenesisValidatorsRoot string `json:"genesisValidatorsRoot"`
@@ -5284,6 +5330,12 @@ type ListKeysParams struct {
 // ListKeysParamsConsistency defines parameters for ListKeys.
 type ListKeysParamsConsistency string
 
+// ConfirmChainParams defines parameters for ConfirmChain.
+type ConfirmChainParams struct {
+	// DryRun Check the confirmation, and change nothing.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
+}
+
 // ImportHistoryParams defines parameters for ImportHistory.
 type ImportHistoryParams struct {
 	// Time The caller's clock in Unix seconds, to check slots and epochs by two clocks.
@@ -5871,6 +5923,9 @@ type RequestExitJSONRequestBody = EjectorRequest
 
 // CheckKeysJSONRequestBody defines body for CheckKeys for application/json ContentType.
 type CheckKeysJSONRequestBody = KeyCheck
+
+// ConfirmChainJSONRequestBody defines body for ConfirmChain for application/json ContentType.
+type ConfirmChainJSONRequestBody = ChainConfirmation
 
 // ExportKeysJSONRequestBody defines body for ExportKeys for application/json ContentType.
 type ExportKeysJSONRequestBody = KeyExport

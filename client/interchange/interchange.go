@@ -52,7 +52,8 @@ type attestation struct {
 // Encode returns the slashing protection file for the given public keys ("0x…").
 //
 // The low watermark is the later of chain.Slot and the current slot. The former covers what earlier holders of the keys
-// signed. The latter covers what this pod signed before it lost its database.
+// signed. The latter covers what this pod signed before it lost its database. While both the cluster and this machine
+// are before genesis, nothing can have been signed, and the file has no watermark.
 //
 // The source epoch in the file is the epoch before the watermark. That covers all earlier attestations, because an
 // attestation's source is below its target. If the cluster supplies a lower source epoch that is also safe, Encode uses that
@@ -74,11 +75,14 @@ func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte
 	}
 	f := file{Metadata: metadata{Version: "5", Root: chain.GenesisValidatorsRoot}, Data: make([]record, len(keys))}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	blocks := []block{{number(slot)}}
+	attestations := []attestation{{Source: number(max(0, source)), Target: number(epoch)}}
+	if chain.BeforeGenesis && now.Unix() < chain.GenesisTime {
+		blocks = []block{}
+		attestations = []attestation{}
+	}
 	for i, key := range keys {
-		f.Data[i] = record{
-			Pubkey: key, Blocks: []block{{number(slot)}},
-			Attestations: []attestation{{Source: number(max(0, source)), Target: number(epoch)}},
-		}
+		f.Data[i] = record{Pubkey: key, Blocks: blocks, Attestations: attestations}
 	}
 	data, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {

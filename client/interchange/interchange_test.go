@@ -126,3 +126,19 @@ func TestSourceIsTheJustifiedEpoch(t *testing.T) {
 		require.Contains(t, string(data), `"source_epoch": "`+want+`"`)
 	}
 }
+
+func TestFileIsEmptyOnlyIfBothClocksAreBeforeGenesis(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ cluster, own bool }{{true, true}, {true, false}, {false, true}} {
+		chain := mainnet(0)
+		chain.BeforeGenesis = test.cluster
+		now := time.Unix(chain.GenesisTime, 0)
+		if test.own {
+			now = now.Add(-time.Second)
+		}
+		data, err := Encode(chain, []string{"0xaa"}, now)
+		require.NoError(t, err)
+		isEmpty := strings.Contains(string(data), `"signed_blocks": []`) && strings.Contains(string(data), `"signed_attestations": []`)
+		require.Equal(t, test.cluster && test.own, isEmpty, "%+v", test)
+	}
+}

@@ -252,6 +252,7 @@ func (o *options) addAPI(
 	}
 	if c.watcher != nil {
 		cfg.Validators.KeyDuties = c.watcher.Key
+		cfg.Validators.ChainSummary = c.watcher.Summary
 		cfg.Validators.Queued = c.watcher.Queued
 		cfg.Operation.CheckRestored = c.watcher.CheckRestored
 	}

@@ -14,7 +14,8 @@ import (
 )
 
 func historyCommand(a *kit.App) *cobra.Command {
-	return kit.Group("history", "Export and import slashing protection of keys", exportHistoryCommand(a), importHistoryCommand(a))
+	return kit.Group("history", "Manage the slashing protection of keys",
+		exportHistoryCommand(a), importHistoryCommand(a), confirmChainCommand(a))
 }
 
 type exportHistoryFlags struct {

@@ -111,6 +111,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("paused", pauseText(key.Pause))
 		}
 		useRows(g, key.Uses)
+		assumedSourceRows(g, key.AssumedSource)
 		printEvents(ctx, g, c, pubkey, key)
 	})
 }

@@ -64,6 +64,9 @@ type Finality struct {
 	At        time.Time `json:"at"`
 	Present   uint64    `json:"present"`
 	Finalized uint64    `json:"finalized"`
+	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0 before version 0.9.0.
+	Justified uint64 `json:"justified,omitempty"`
+	Head      uint64 `json:"head,omitempty"`
 }
 
 // IsStalled reports whether the chain is in an inactivity leak, as is_in_inactivity_leak of the consensus specifications does.
@@ -97,7 +100,11 @@ func (w *Watcher) survey(ctx context.Context, view *fsm.View, now time.Time) (re
 	present := w.clock.EpochAt(now)
 	fresh := make(map[*beaconapi.Client]NodeSchedule)
 	err := w.outlookNodes.Try(ctx, func(c *beaconapi.Client) error {
-		if err := c.CheckNode(ctx); err != nil {
+		head, err := c.SyncedHead(ctx)
+		if err != nil {
+			return err
+		}
+		if err := c.CheckNetwork(ctx); err != nil {
 			return err
 		}
 		reached = true
@@ -107,9 +114,11 @@ func (w *Watcher) survey(ctx context.Context, view *fsm.View, now time.Time) (re
 		}
 		o.setForks(rules, w.clock, now)
 		fresh[c] = w.scheduleOf(c, rules, present)
-		_, finalized, err := c.Checkpoints(ctx)
+		justified, finalized, err := c.Checkpoints(ctx)
 		if err == nil {
-			o.Finality = Finality{now.UTC(), present, uint64(finalized)}
+			o.Finality = Finality{
+				At: now.UTC(), Present: present, Finalized: uint64(finalized), Justified: uint64(justified), Head: head / w.clock.PerEpoch,
+			}
 		}
 		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePace(rules, w.clock, present), &o.Queue))
 	})

@@ -1,0 +1,137 @@
+package servertest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+const (
+	movedKey     = 9
+	confirmChain = "/v1/keys/confirm-chain"
+)
+
+// moveKeyIn imports a key and confirms that its former signer has stopped. The servers' beacon nodes answer as agreed says.
+func (w *alarmWorld) moveKeyIn(agreed func() (beacon.Justified, error)) {
+	w.change(func(c *api.Config) {
+		c.Validators.Chain = &validators.Chain{GenesisTime: w.genesis, SecondsPerSlot: int64(simSlot.Seconds()), SlotsPerEpoch: simSlots}
+		c.Validators.ChainSummary = func() *beacon.Summary { return w.watcher.Load().Summary() }
+		c.Validators.AgreedChain = func(context.Context) (beacon.Justified, error) { return agreed() }
+	})
+	w.importKey(movedKey)
+	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		Pubkey: simKey(movedKey), Fence: w.node.View().Key(simKey(movedKey)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+	}}})
+	w.run(1)
+}
+
+// attestsFrom reports whether the moved key gets an attestation with this source signed.
+func (w *alarmWorld) attestsFrom(source uint64) bool {
+	vote := &fsmpb.SignedAttestation{Source: source, Target: w.slot / simSlots, SigningRoot: bytes.Repeat([]byte{2}, 32)}
+	w.sign(movedKey, &fsmpb.SigningRequest{AttestationSlot: w.slot, Attestation: vote})
+	return len(w.node.View().SigningHistory(simKey(movedKey)).GetAttestation().GetSigningRoot()) > 0
+}
+
+func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.finalizes = false
+		w.run(3)
+		justified := w.chain.FinalizedEpoch + 1
+		chain := beacon.Justified{Epoch: justified}
+		var failure error
+		w.moveKeyIn(func() (beacon.Justified, error) { return chain, failure })
+		require.False(w, w.attestsFrom(justified))
+		require.NotContains(w, codesOf(w.overview()), "source-not-justified", "the chain has two epochs to justify the source")
+
+		w.attests = false
+		w.run(4)
+		require.Equal(w, []string{"source-not-justified", "chain-not-finalizing"}, codesOf(w.overview()))
+		item := w.overview().Attention.Items[0]
+		assumed := w.node.View().SigningHistory(simKey(movedKey)).GetAssumedSource()
+		require.Contains(w, item.Text, fmt.Sprintf("source epoch %d, but the chain has justified only epoch %d", assumed, justified))
+		require.Contains(w, item.Action, "slashed")
+		require.Equal(w, "keysteward keys history confirm-chain --pool main", item.Command)
+		shown := read[wire.Key](w.T, w.get(fmt.Sprintf("/v1/keys/0x%x", simKey(movedKey)))).AssumedSource
+		require.Equal(w, item.Text+" "+item.Action, shown.Problem)
+		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
+
+		body := fmt.Sprintf(`{"pubkeys":["0x%x"]}`, simKey(movedKey))
+		confirm := func(body string) string { return w.do(access.RoleAdmin, http.MethodPost, confirmChain, body).Body.String() }
+		require.Contains(w, confirm(body), "repeat the command once the chain has a block in epoch")
+		chain.HeadSlot = w.slot
+		failure = beacon.ErrNodesDisagree
+		require.Contains(w, confirm(body), "the beacon nodes disagree")
+		failure = errors.New("it is syncing")
+		require.Contains(w, confirm(body), "needs a synced beacon node")
+		failure = nil
+		require.Contains(w, confirm(`{"pool":"main"}`), "followed another chain", "the pool's other keys have voted with later sources")
+
+		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain+"?dryRun=true", body)).Lowered)
+		require.False(w, w.attestsFrom(justified))
+		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain, body)).Lowered)
+		require.Equal(w, justified, fsm.LowestSource(w.node.View().SigningHistory(simKey(movedKey))))
+		require.True(w, w.attestsFrom(justified))
+		require.NotContains(w, codesOf(w.overview()), "source-not-justified")
+		require.Contains(w, codesOf(w.overview()), "pool-stopped")
+	})
+}
+
+func TestPodOnALaggingBeaconNodeRaisesNoItemAboutTheChain(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.moveKeyIn(nil)
+		for range 4 {
+			require.False(w, w.attestsFrom(1))
+			w.run(1)
+		}
+		require.NoError(w, w.Verdict())
+	})
+}
+
+func codesOf(o wire.Overview) (codes []string) {
+	for _, item := range o.Attention.Items {
+		codes = append(codes, item.Code)
+	}
+	return codes
+}
+
+func TestConfirmingTheChainNeedsKeysAndABeaconNode(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	for body, says := range map[string]string{
+		`{}`: "exactly one of", `{"all":true,"pool":"default"}`: "exactly one of", `{"pubkeys":[]}`: "exactly one of",
+		`{"all":true}`: "--beacon-api",
+	} {
+		require.Contains(t, h.do(access.RoleAdmin, http.MethodPost, confirmChain, body).Body.String(), says, body)
+	}
+}
+
+func TestAllocationNeedsNoWatermarkOnlyBeforeGenesis(t *testing.T) {
+	t.Parallel()
+	for untilGenesis, want := range map[time.Duration]bool{time.Hour: true, 20 * time.Second: false, -time.Second: false} {
+		h := seeded(t, func(c *api.Config) {
+			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(untilGenesis), SecondsPerSlot: 12, SlotsPerEpoch: 32}
+		})
+		h.held("web-0", "uid-1", 1)
+		a := read[wire.Allocation](t,
+			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
+		require.Equal(t, want, a.SlashingProtection.BeforeGenesis, untilGenesis)
+	}
+}

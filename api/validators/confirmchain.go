@@ -1,0 +1,113 @@
+package validators
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/assumed"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+// agreedChainTimeout limits the wait for all beacon nodes. One that hangs is given up after a third of its own timeout.
+const agreedChainTimeout = 10 * time.Second
+
+// confirmChain handles an admin's confirmation that the former signers of keys followed the chain of the beacon nodes.
+func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) (httpserver.Answer, error) {
+	dryRun, err := c.Flag("dryRun")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	command, err := keysToConfirm(c.Node().View(), body)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	if err := s.addAgreedChain(c.Context(), command); err != nil {
+		return httpserver.Answer{}, err
+	}
+	var counts fsm.ChainConfirmed
+	if dryRun {
+		counts, err = foreseeConfirmation(c, command)
+	} else {
+		counts, err = httpserver.ProposeFor[fsm.ChainConfirmed](c, &fsmpb.Command{Body: &fsmpb.Command_ConfirmChain{ConfirmChain: command}})
+	}
+	return httpserver.OK(wire.ConfirmedChain{
+		JustifiedEpoch: httpserver.Int(command.GetJustifiedEpoch()), HeadSlot: httpserver.Int(command.GetHeadSlot()),
+		Lowered: counts.Lowered, Unaffected: counts.Unaffected, LeftOut: counts.LeftOut,
+	}), err
+}
+
+func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.ConfirmChain, err error) {
+	command := &fsmpb.ConfirmChain{All: body.All, Pool: body.Pool}
+	hasKeys := len(body.Pubkeys) > 0
+	hasPool := body.Pool != ""
+	switch {
+	case body.All && !hasPool && !hasKeys:
+	case hasPool && !body.All && !hasKeys:
+		err = checkPool(view, body.Pool)
+	case hasKeys && !body.All && !hasPool:
+		command.Pubkeys, err = pubkeyList(body.Pubkeys, maxExportedKeys)
+	default:
+		err = problem.BadField("pubkeys", "expected exactly one of pubkeys, pool and all")
+	}
+	return command, err
+}
+
+// addAgreedChain completes the command with the chain as the beacon nodes and this node's clock see it now.
+func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChain) error {
+	if s.cfg.AgreedChain == nil {
+		return problem.New(problem.NoBeaconNode, "the servers cannot know which epoch the chain has justified: start them with --beacon-api")
+	}
+	chain, err := s.chain()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, agreedChainTimeout)
+	defer cancel()
+	agreed, err := s.cfg.AgreedChain(ctx)
+	if errors.Is(err, beacon.ErrNodesDisagree) {
+		return problem.New(problem.WrongState, "nothing was confirmed, because %v: find out which chain is right, and repair the other node", err)
+	}
+	if err != nil {
+		return problem.New(problem.BeaconUnavailable, "nothing was confirmed, because that needs a synced beacon node: %v", err)
+	}
+	now := chain.timeAt(time.Now())
+	command.HeadSlot = agreed.HeadSlot
+	command.JustifiedEpoch = agreed.Epoch
+	command.PresentSlot = now.Slot
+	command.SlotsPerEpoch = now.SlotsPerEpoch
+	command.SlotMs = now.SlotMS
+	return nil
+}
+
+func foreseeConfirmation(c *httpserver.Call, command *fsmpb.ConfirmChain) (fsm.ChainConfirmed, error) {
+	if err := c.Barrier(); err != nil {
+		return fsm.ChainConfirmed{}, err
+	}
+	counts, refusal := c.Node().View().ForeseeConfirmation(command, time.Now().UnixMilli())
+	if refusal != nil {
+		return counts, refusal
+	}
+	return counts, nil
+}
+
+// assumedSourceOf describes the source that the key's watermark has assumed, if any.
+func (s *Service) assumedSourceOf(view *fsm.View, k *fsmpb.Key) wire.AssumedSource {
+	h := view.SigningHistory(k.GetPubkey())
+	source := wire.AssumedSource{Epoch: httpserver.Int(h.GetAssumedSource())}
+	if s.cfg.ChainSummary == nil {
+		return source
+	}
+	chain := cmp.Or(s.cfg.ChainSummary(), &beacon.Summary{}).Outlook.Finality
+	if assumed.Waits(view, h, chain) {
+		source.Problem = assumed.Cause(h.GetAssumedSource(), chain.Justified) + " " + assumed.Advice
+		source.Command = assumed.Command + " " + httpserver.Hex(k.GetPubkey())
+	}
+	return source
+}

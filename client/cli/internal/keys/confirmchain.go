@@ -1,0 +1,147 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+type confirmChainFlags struct {
+	kit.Connection
+
+	pool     string
+	all, yes bool
+}
+
+func confirmChainCommand(a *kit.App) *cobra.Command {
+	f := &confirmChainFlags{}
+	cmd := &cobra.Command{
+		Use:   "confirm-chain (PUBLICKEY… | --pool NAME | --all)",
+		Short: "Let moved or restored keys attest on a chain that justifies nothing",
+		Long: `Confirm that the former signers of keys followed the chain of the servers' beacon nodes.
+
+After a move or a restore, the remote signer assumes that the former signer voted with the
+latest possible source epoch, and refuses attestations with a lower one. So the keys cannot
+attest while the chain justifies nothing. This command lowers the assumption to the epoch that
+the chain has justified. Use it when keysteward status reports source-not-justified.
+
+If a former signer voted on another chain, its key can be slashed. After a restore, the former
+signers include this cluster's own pods.
+
+It is refused while the beacon nodes disagree or their head is before a key's watermark, and if
+a key's history has a source above the justified epoch. It leaves out keys that are not in use,
+that a pod has as keystores, or whose former signer is not confirmed to be stopped.
+
+` + kit.ExitHelp,
+		Example: "  keysteward keys history confirm-chain --pool genesis",
+		RunE:    func(cmd *cobra.Command, keys []string) error { return f.run(cmd, a, keys) },
+	}
+	f.AddTo(cmd, kit.DefaultTimeout)
+	kit.AddPoolFlag(cmd, &f.pool, "confirm for all keys of this pool")
+	cmd.Flags().BoolVar(&f.all, "all", false, "confirm for all keys of the cluster")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	kit.WithoutVariable(cmd, "all")
+	kit.WithoutVariable(cmd, "yes")
+	return takeKeys(a, cmd, severalKeys)
+}
+
+func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
+	requests, err := f.requests(keys)
+	if err != nil {
+		return err
+	}
+	c, err := f.Open(cmd, a)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	// One key that disproves the confirmation must stop all requests.
+	result, err := confirmChain(cmd.Context(), c, requests, true)
+	if client.IsType(err, client.TypeNotFound) && f.all {
+		return fmt.Errorf("%w: upgrade the servers", err)
+	}
+	if err != nil {
+		return err
+	}
+	if result.Lowered > 0 {
+		if err := f.ask(cmd, a, result); err != nil {
+			return err
+		}
+		result, err = confirmChain(cmd.Context(), c, requests, false)
+	}
+	if err != nil {
+		return fmt.Errorf("%s confirmed before a failure: %w", format.Plural(result.Lowered, "key"), err)
+	}
+	if result.LeftOut > 0 {
+		kit.Warn(cmd, format.Plural(result.LeftOut, "key")+" left out: not in use, in a pod as a keystore, or not confirmed to be stopped")
+	}
+	if result.Lowered+result.Unaffected == 0 {
+		return errors.New("no key was confirmed")
+	}
+	fields := kit.Fields{
+		"justifiedEpoch": result.JustifiedEpoch, "lowered": result.Lowered, "unaffected": result.Unaffected, "leftOut": result.LeftOut,
+	}
+	f.Done(cmd, fields, "%s can now attest with source epoch %d; %d already could",
+		format.Plural(result.Lowered, "key"), result.JustifiedEpoch, result.Unaffected)
+	return nil
+}
+
+func (f *confirmChainFlags) requests(keys []string) (list []wire.ChainConfirmation, _ error) {
+	ways := slices.DeleteFunc([]bool{len(keys) > 0, f.pool != "", f.all}, func(given bool) bool { return !given })
+	if len(ways) != 1 {
+		return nil, kit.Usagef("keys history confirm-chain needs exactly one of public keys, --pool and --all")
+	}
+	if len(keys) == 0 {
+		return []wire.ChainConfirmation{{Pool: f.pool, All: f.all}}, nil
+	}
+	for batch := range slices.Chunk(keys, client.MaxConfirmedKeys) {
+		list = append(list, wire.ChainConfirmation{Pubkeys: batch})
+	}
+	return list, nil
+}
+
+func (f *confirmChainFlags) ask(cmd *cobra.Command, a *kit.App, planned wire.ConfirmedChain) error {
+	if f.yes {
+		return nil
+	}
+	if !a.ReadsTerminal(cmd.InOrStdin()) {
+		return kit.Usagef("cannot ask for confirmation without a terminal: repeat with --yes")
+	}
+	warning := fmt.Sprintf("The beacon nodes' chain has justified epoch %d, and its head is slot %d.\n"+
+		"If a former signer voted on another chain, its key can be slashed.", planned.JustifiedEpoch, planned.HeadSlot)
+	return kit.ConfirmByWord(cmd, warning, "confirm", "this chain for "+format.Plural(planned.Lowered, "key"))
+}
+
+// confirmChain sends the requests, and sums up the answers until one fails.
+func confirmChain(ctx context.Context, c *client.Client, requests []wire.ChainConfirmation, dryRun bool) (sum wire.ConfirmedChain, _ error) {
+	for _, keys := range requests {
+		answer, err := c.ConfirmChain(ctx, keys, dryRun)
+		if err != nil {
+			return sum, err
+		}
+		answer.Lowered += sum.Lowered
+		answer.Unaffected += sum.Unaffected
+		answer.LeftOut += sum.LeftOut
+		sum = answer
+	}
+	return sum, nil
+}
+
+// assumedSourceRows adds the source that the key's watermark has assumed to keys show.
+func assumedSourceRows(g *kit.Grid, source wire.AssumedSource) {
+	if source.Epoch > 0 {
+		g.Row("assumed source", fmt.Sprintf("epoch %d", source.Epoch))
+	}
+	if source.Problem != "" {
+		g.Row("cannot attest", source.Problem)
+		g.Row("to confirm", source.Command)
+	}
+}

@@ -1,0 +1,93 @@
+package beacon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+)
+
+// ErrNodesDisagree means that the beacon nodes do not show one chain.
+var ErrNodesDisagree = errors.New("the beacon nodes disagree")
+
+// Justified is a head of the chain, and an epoch that is at least the one that was justified there.
+type Justified struct{ HeadSlot, Epoch uint64 }
+
+// nodeChain is what one beacon node says about its chain.
+type nodeChain struct {
+	Justified
+
+	node *beaconapi.Client
+	// err is why the node cannot be used. One that is not synced can still name its justified epoch.
+	err error
+}
+
+// AgreedChain asks all beacon nodes. It fails unless one is synced, and all synced ones are on the same chain and have
+// justified the same epoch. A node that is not synced disagrees only if it has justified more.
+func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
+	all := make([]nodeChain, len(e.nodes.Clients))
+	var asking sync.WaitGroup
+	for i, c := range e.nodes.Clients {
+		asking.Go(func() { all[i] = readChain(ctx, c) })
+	}
+	asking.Wait()
+	synced := slices.DeleteFunc(slices.Clone(all), func(n nodeChain) bool { return n.err != nil })
+	if len(synced) == 0 {
+		return Justified{}, fmt.Errorf("%s: %w", all[0].node.Host, all[0].err)
+	}
+	best := slices.MaxFunc(synced, func(a, b nodeChain) int { return cmp.Compare(a.HeadSlot, b.HeadSlot) })
+	for _, n := range all {
+		if n.Epoch > best.Epoch || (n.err == nil && n.Epoch < best.Epoch) {
+			return Justified{}, fmt.Errorf("%w: %s has justified epoch %d, and %s epoch %d",
+				ErrNodesDisagree, best.node.Host, best.Epoch, n.node.Host, n.Epoch)
+		}
+	}
+	for _, n := range synced {
+		if err := checkFollows(ctx, n, best); err != nil {
+			return Justified{}, err
+		}
+	}
+	return best.Justified, nil
+}
+
+// readChain reads the head first, because the justified epoch can only rise meanwhile.
+func readChain(ctx context.Context, c *beaconapi.Client) nodeChain {
+	n := nodeChain{node: c}
+	n.HeadSlot, n.err = c.SyncedHead(ctx)
+	if n.err != nil && !errors.Is(n.err, beaconapi.ErrSyncing) {
+		return n
+	}
+	if err := c.CheckNetwork(ctx); err != nil {
+		n.err = err
+		return n
+	}
+	justified, _, err := c.Checkpoints(ctx)
+	n.Epoch = uint64(justified)
+	n.err = cmp.Or(n.err, err)
+	return n
+}
+
+// checkFollows checks that the head of a node is a block of the best node's chain.
+func checkFollows(ctx context.Context, n, best nodeChain) error {
+	if n.node == best.node {
+		return nil
+	}
+	var roots []beaconapi.Bytes32
+	for _, c := range []*beaconapi.Client{n.node, best.node} {
+		header, exists, err := c.HeaderAt(ctx, n.HeadSlot)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.Host, err)
+		}
+		if exists {
+			roots = append(roots, header.Root)
+		}
+	}
+	if len(roots) < 2 || roots[0] != roots[1] {
+		return fmt.Errorf("%w: %s and %s do not have the same block in slot %d", ErrNodesDisagree, best.node.Host, n.node.Host, n.HeadSlot)
+	}
+	return nil
+}
