@@ -4569,7 +4569,10 @@ type SeedStatus struct {
 
 	// Fingerprint First validator public key derived from the seed.
 	Fingerprint string `json:"fingerprint,omitempty,omitzero"`
-	Installed   bool   `json:"installed"`
+
+	// GenesisUnseen The server has no beacon node and is not on mainnet, so it cannot find the seed's genesis validators.
+	GenesisUnseen bool `json:"genesisUnseen,omitempty,omitzero"`
+	Installed     bool `json:"installed"`
 
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient"`
