@@ -40,6 +40,8 @@ type census struct {
 	// unconfirmed counts the keys from outside the cluster (imported or adopted) that still wait for an operator to confirm
 	// that no other validator uses them.
 	unconfirmed int
+	// atGenesis counts those of them that were found in the genesis state.
+	atGenesis int
 	// unplaced counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
 	// seed and its deposit was found on the chain.
 	unplaced int
@@ -155,6 +157,9 @@ func (c *census) countUnconfirmedKeys(view *fsm.View) {
 		c.rows++
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
 			c.unconfirmed++
+			if s := k.GetAdopted(); s != nil && s.GetBlockNumber() == 0 {
+				c.atGenesis++
+			}
 			if k.GetReturned() && fsm.IsOfferedIndex(k) {
 				c.returned = append(c.returned, k)
 			}

@@ -72,12 +72,17 @@ func (c *census) unconfirmedItems() []item {
 	if c.unconfirmed == 0 {
 		return nil
 	}
-	return []item{{
+	it := item{
 		kind: attention.KeysUnconfirmed, title: "Keys wait for a confirmation",
 		text:    format.Plural(c.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
-	}}
+	}
+	if c.atGenesis > 0 {
+		it.text += " They include " + format.Plural(c.atGenesis, "genesis validator") + ", in quarantine until you confirm."
+		it.action += " Name your own keys as seed:FIRST-LAST, and retire those of other teams with keysteward keys retire --force."
+	}
+	return []item{it}
 }
 
 // conflictItems returns one item for each pod with a [Conflict], even if several members report that pod.

@@ -19,7 +19,7 @@ func (s *Service) getSeed(c *httpserver.Call) (httpserver.Answer, error) {
 	secret := view.Secret(fsm.SecretSeed)
 	return httpserver.OK(wire.SeedStatus{
 		ClusterID: view.Meta().GetClusterId(), Installed: secret != nil,
-		Fingerprint: secret.GetFingerprint(), Recipient: s.seedRecipient,
+		Fingerprint: secret.GetFingerprint(), Recipient: s.seedRecipient, GenesisUnseen: s.cfg.GenesisUnseen,
 	}), nil
 }
 

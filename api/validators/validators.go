@@ -109,6 +109,8 @@ type Config struct {
 	ChainSummary func() *beacon.Summary
 	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
+	// GenesisUnseen is set if the network can have genesis validators without a deposit event, and there is no beacon node.
+	GenesisUnseen bool
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner
 	// DefaultPool has the settings of the default pool, which come from the servers' flags. They are only displayed.

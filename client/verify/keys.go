@@ -62,6 +62,7 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 	usedAsPaid := inUse(k) && !k.NoDeposit
 	restsAsPaid := k.State == wire.KeyStateResting && !k.Imported
 	switch {
+	case c.chain.isAtGenesis(k): // The genesis state has set the credentials, so every event is a top-up.
 	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
 		e := events[first]
 		c.differ(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
@@ -128,7 +129,18 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 // chain knows the validator and the cluster did not pay for it. Such a validator may come from the genesis state, or from a
 // deposit before the start block. The result is always false on mainnet, where even the genesis validators made deposits.
 func (c *Chain) mayPrecedeEvents(k wire.Key) bool {
-	const mainnet = 1
-	fromState := k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})
-	return c.ID != mainnet && k.ValidatorIndex != nil && (k.Imported || fromState)
+	isKnown := k.ValidatorIndex != nil && (k.Imported || isFromState(k))
+	return c.isAtGenesis(k) || (c.ID != mainnetID && isKnown)
+}
+
+const mainnetID = 1
+
+// isAtGenesis reports whether the servers' beacon node has shown the key as a genesis validator.
+func (c *Chain) isAtGenesis(k wire.Key) bool {
+	return c.ID != mainnetID && isFromState(k) && k.Adopted.BlockNumber == 0
+}
+
+// isFromState reports whether the key's stake was found in the beacon state, which names no transaction.
+func isFromState(k wire.Key) bool {
+	return k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})
 }

@@ -292,6 +292,7 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 			k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex(), BlockNumber: 9}
 			k.ValidatorIndex = new(int64(0))
 		},
+		func(k *wire.Key) { k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex()} }, // before the servers know its index
 	} {
 		list(genesis)
 		r := s.run()

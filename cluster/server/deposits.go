@@ -209,6 +209,9 @@ func (o *depositOptions) seedStarts() (starts []uint64) {
 	return starts
 }
 
+// mayLackEvents reports whether the network can have genesis validators without a DepositEvent. Those of mainnet made deposits.
+func (o *depositOptions) mayLackEvents() bool { return o.network != "mainnet" }
+
 // off reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
 func (o *depositOptions) off() bool { return o.onOff == "off" }
 

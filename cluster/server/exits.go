@@ -127,6 +127,7 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 // addBeacon gives the API its beacon node, if there is one.
 func (o *options) addBeacon(api *validators.Config) error {
 	e, err := o.beaconExits()
+	api.GenesisUnseen = e == nil && o.deposits.mayLackEvents()
 	if e != nil {
 		api.Beacon = e
 		api.JustifiedEpoch = e.JustifiedEpoch
@@ -146,12 +147,24 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	}
 	d.Judge = e.Judge
 	d.ForkAfterGloas = e.ForkAfterGloas
-	if o.deposits.indexAll {
-		return nil
-	}
 	cfg, err := o.beaconConfig()
-	if err == nil {
+	if err != nil {
+		return err
+	}
+	if !o.deposits.indexAll {
 		d.Beacon, err = beacon.NewDeposits(cfg)
 	}
-	return err
+	if err != nil || !o.deposits.mayLackEvents() {
+		return err
+	}
+	// This reader is a second one, so that its failovers do not change the order of the first one's reads.
+	head, err := beacon.NewDeposits(cfg)
+	if err != nil {
+		return err
+	}
+	d.HeadValidators = head.HeadValidators
+	if cfg.Network.Name != networkCustom {
+		d.HeadMemory = time.Hour // The genesis state of a public network is settled.
+	}
+	return nil
 }

@@ -136,17 +136,23 @@ func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) (
 	return found, nil
 }
 
-func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
+// readValidators fails if the answer has no list, which must not be taken for an empty one.
+func readValidators(ctx context.Context, c *beaconapi.Client, state string, keys []validator.PublicKey) (beaconapi.ValidatorsAnswer, error) {
 	ids := make([]string, len(keys))
 	for i, key := range keys {
 		ids[i] = key.String()
 	}
-	a, err := d.client.Validators(ctx, beaconapi.StateFinalized, ids)
+	a, err := c.Validators(ctx, state, ids)
+	if err == nil && a.Data == nil {
+		err = beaconapi.ErrNoData
+	}
+	return a, err
+}
+
+func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
+	a, err := readValidators(ctx, d.client, beaconapi.StateFinalized, keys)
 	if err != nil {
 		return nil, err
-	}
-	if a.Data == nil {
-		return nil, beaconapi.ErrNoData
 	}
 	found := make([]validator.DepositData, len(a.Data))
 	for i, raw := range a.Data {
@@ -162,6 +168,79 @@ func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) (
 		}
 	}
 	return found, beaconapi.CheckVerified(a.Optimistic)
+}
+
+// HeadValidators looks the keys up in the head state. It returns the validators that have been active since genesis, and the keys
+// of all others. Every state of a network has its genesis validators, so the beacon node need not be synced, and nothing need be
+// final. Unlike the other methods, it is safe for concurrent use, and needs no call of FinalBlock.
+func (d *Deposits) HeadValidators(
+	ctx context.Context, keys []validator.PublicKey,
+) (genesis []validator.DepositData, others []validator.PublicKey, err error) {
+	var found []headValidator
+	err = d.nodes.Try(ctx, func(c *beaconapi.Client) (err error) {
+		found, err = readHeadValidators(ctx, c, keys)
+		return err
+	})
+	if err != nil {
+		w := waiting.For(waitingCode(err), "cannot look for genesis validators, which have no DepositEvent: %v: check --beacon-api", err)
+		w.Cause = err
+		return nil, nil, w
+	}
+	for _, v := range found {
+		if v.sinceGenesis {
+			genesis = append(genesis, v.DepositData)
+		} else {
+			others = append(others, v.PublicKey)
+		}
+	}
+	return genesis, others, nil
+}
+
+type headValidator struct {
+	validator.DepositData
+
+	sinceGenesis bool
+}
+
+func readHeadValidators(ctx context.Context, c *beaconapi.Client, keys []validator.PublicKey) (found []headValidator, err error) {
+	if err := c.CheckNetwork(ctx); err != nil {
+		return nil, err
+	}
+	for batch := range slices.Chunk(keys, c.Config.Batch) {
+		a, err := readValidators(ctx, c, beaconapi.StateHead, batch)
+		if err != nil {
+			return nil, err
+		}
+		for _, raw := range a.Data {
+			v, err := parseHeadValidator(raw)
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, v)
+		}
+	}
+	return found, nil
+}
+
+func parseHeadValidator(raw json.RawMessage) (headValidator, error) {
+	var v struct {
+		Validator struct {
+			beaconapi.DepositEntry
+
+			Activation *beaconapi.Number `json:"activation_epoch"`
+		} `json:"validator"`
+	}
+	if err := json.Unmarshal(raw, &v); err != nil {
+		return headValidator{}, fmt.Errorf("decode validator: %w", err)
+	}
+	data, err := v.Validator.Data()
+	if err != nil {
+		return headValidator{}, err
+	}
+	if v.Validator.Activation == nil {
+		return headValidator{}, fmt.Errorf("validator %s has no activation epoch", data.PublicKey)
+	}
+	return headValidator{DepositData: data, sinceGenesis: *v.Validator.Activation == 0}, nil
 }
 
 // pendingEntry is a deposit in the queue.
@@ -198,18 +277,22 @@ func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)
 }
 
 func (d *Deposits) toReason(err error) error {
-	code := waiting.BeaconUnreachable
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.Is(err, beaconapi.ErrOptimistic):
-		code = waiting.BeaconOptimistic
-	case errors.Is(err, beaconapi.ErrSyncing):
-		code = waiting.BeaconSyncing
-	case errors.Is(err, beaconapi.ErrForeign):
-		code = waiting.BeaconDisagrees
 	}
-	w := waiting.For(code, "cannot read existing deposits from %s: %v", d.client.Origin, err)
+	w := waiting.For(waitingCode(err), "cannot read existing deposits from %s: %v", d.client.Origin, err)
 	w.Cause = err
 	return w
+}
+
+func waitingCode(err error) waiting.Code {
+	switch {
+	case errors.Is(err, beaconapi.ErrOptimistic):
+		return waiting.BeaconOptimistic
+	case errors.Is(err, beaconapi.ErrSyncing):
+		return waiting.BeaconSyncing
+	case errors.Is(err, beaconapi.ErrForeign):
+		return waiting.BeaconDisagrees
+	}
+	return waiting.BeaconUnreachable
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,6 +50,22 @@ func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
 	}
 	require.ErrorIs(t, answering(t, http.StatusBadRequest, "").Pending(t.Context(), collect), errors.ErrUnsupported)
 	require.NotErrorIs(t, answering(t, http.StatusServiceUnavailable, "").Pending(t.Context(), collect), errors.ErrUnsupported)
+}
+
+func TestValidatorWithoutAnActivationEpochFailsTheLookup(t *testing.T) {
+	t.Parallel()
+	s := beacontest.New(t, testNetwork)
+	key := validator.PublicKey{1}
+	s.Stake(key[:], "active_ongoing")
+	d, err := NewDeposits(Config{URL: "http://127.0.0.1", Network: testNetwork, HTTP: &http.Client{Transport: s}})
+	require.NoError(t, err)
+	genesis, others, err := d.HeadValidators(t.Context(), []validator.PublicKey{key, {2}})
+	require.NoError(t, err)
+	require.Empty(t, genesis)
+	require.Equal(t, []validator.PublicKey{key}, others)
+	s.Spoil = func(_, body string) string { return strings.ReplaceAll(body, `"activation_epoch"`, `"other"`) }
+	_, _, err = d.HeadValidators(t.Context(), []validator.PublicKey{key})
+	require.ErrorContains(t, err, "has no activation epoch")
 }
 
 func TestDepositsInPrysmsFinalizedState(t *testing.T) {

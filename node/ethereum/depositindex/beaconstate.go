@@ -2,6 +2,7 @@ package depositindex
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -113,18 +114,31 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 }
 
 // Earlier looks up the keys' deposits in the finalized beacon state. It covers the blocks up to [Index.Anchor], and
-// [Index.Seen] covers the later ones. The result is empty if the index does not use the beacon state.
+// [Index.Seen] covers the later ones. Without an anchor, the result is that of [Index.AtGenesis].
 //
 // The returned deposits are final. The beacon state does not say which transaction made a deposit, so each Place has no
 // hashes, and its block number is only an upper bound.
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
+	if x.Anchor() == 0 {
+		return x.AtGenesis(ctx, keys...)
+	}
 	return x.earlier(ctx, c, keys, func(validator.DepositData) bool { return true })
 }
 
 // EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its validator. Unlike
-// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard.
+// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard. It gives a
+// genesis validator the block number 0. Its result is empty without an anchor, where events come first.
 func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
-	return x.earlier(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+	found, err := x.earlier(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+	if err != nil {
+		return nil, err
+	}
+	genesis, err := x.AtGenesis(ctx, slices.Collect(maps.Keys(found))...)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(found, genesis)
+	return found, nil
 }
 
 func (x *Index) earlier(

@@ -1,6 +1,7 @@
 package depositindex
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -26,6 +27,12 @@ type Config struct {
 	StartBlock uint64
 	// Beacon is optional. With it, old blocks need not be read: see [Index.Anchor].
 	Beacon Beacon
+	// HeadValidators looks keys up in a beacon node's head state. It returns the validators that have been active since genesis,
+	// which need not have an event, and the keys of all other validators. It must be safe for concurrent use. It is nil without a
+	// beacon node, and on mainnet, where every validator has an event.
+	HeadValidators func(context.Context, []validator.PublicKey) (genesis []validator.DepositData, others []validator.PublicKey, err error)
+	// HeadMemory is how long those answers are reused; 0 means 12 seconds.
+	HeadMemory time.Duration
 	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file can be deleted while the node
 	// is stopped, and is then rebuilt from the chain.
 	IndexFile string

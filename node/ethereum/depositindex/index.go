@@ -6,7 +6,8 @@
 // at the head the next number is the contract's own count.
 //
 // If a beacon node is configured, the index skips old blocks and begins after a finalized block, called the anchor
-// (anchor.go). Deposits up to the anchor are looked up in the beacon state (beaconstate.go).
+// (anchor.go). Deposits up to the anchor are looked up in the beacon state (beaconstate.go). Without an anchor, only
+// genesis validators are looked up there, because they have no event (genesis.go).
 //
 // An event stays in the index even if a reorg removes its block. That is safe, because a stale event can only prevent a
 // deposit. Callers ignore the event once a different block at the same height is final.
@@ -44,6 +45,8 @@ type Index struct {
 	beaconMu    sync.Mutex   // beaconMu is held during requests to the beacon node. Lock it before mu.
 	beacon      *beaconState // beacon is nil until the beacon state was read.
 	anchorAfter time.Time    // anchorAfter is the earliest time at which skipHistory may try again to skip old blocks.
+
+	headState headAnswers
 
 	mu       sync.Mutex
 	path     string

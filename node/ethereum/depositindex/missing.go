@@ -2,6 +2,7 @@ package depositindex
 
 import (
 	"context"
+	"slices"
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -15,20 +16,20 @@ func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missin
 	if _, known := x.Before(); !known {
 		return nil, waiting.For(waiting.IndexingEvents, "the deposit index is not complete yet: see keysteward cluster status")
 	}
-	earlier, err := x.earlierByAnyClient(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
 	for _, key := range keys {
 		events, err := x.Seen(key)
 		if err != nil {
 			return nil, err
 		}
-		if len(events) == 0 && earlier[key] == nil {
+		if len(events) == 0 {
 			missing = append(missing, key)
 		}
 	}
-	return missing, nil
+	earlier, err := x.earlierByAnyClient(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(missing, func(key validator.PublicKey) bool { return earlier[key] != nil }), nil
 }
 
 func (x *Index) earlierByAnyClient(ctx context.Context, keys []validator.PublicKey) (earlier map[validator.PublicKey]*Event, err error) {

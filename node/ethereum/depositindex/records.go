@@ -19,6 +19,9 @@ type Place struct {
 
 // Where describes the place. A deposit from the beacon state has no transaction.
 func (p Place) Where() string {
+	if p == (Place{}) {
+		return "the genesis state"
+	}
 	if p.TxHash == (common.Hash{}) {
 		return fmt.Sprintf("the beacon state of block %d", p.BlockNumber)
 	}

@@ -133,10 +133,22 @@ func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason,
 				d.GetPubkey(), at.TxHash, at.BlockNumber), nil
 		}
 	}
-	if exists, err := p.inBeaconState(ctx, d.GetPubkey()); err != nil || !exists {
+	return p.checkBeaconState(ctx, d.GetPubkey())
+}
+
+// checkBeaconState returns a reason to wait if the beacon state has a stake for the key.
+func (p *pass) checkBeaconState(ctx context.Context, pubkey []byte) (*waiting.Reason, error) {
+	switch exists, err := p.inBeaconState(ctx, pubkey); {
+	case err != nil:
+		return nil, err
+	case exists:
+		return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", pubkey), nil
+	}
+	if exists, err := p.index.HasUnlistedValidator(ctx, validator.PublicKey(pubkey)); err != nil || !exists {
 		return nil, err
 	}
-	return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", d.GetPubkey()), nil
+	return waiting.For(waiting.ForeignDeposit, "0x%x has a validator, but no DepositEvent, and was not active at genesis: "+
+		"if execution client %s has synced, run keysteward keys retire for this key, and another replaces it", pubkey, p.client.URL), nil
 }
 
 // timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its replacements share one

@@ -53,6 +53,7 @@ type Controller struct {
 	named          []indexRange // named has the ranges of key indexes that searchNamed still has to search.
 	head           headWatch
 	thirdParty     thirdPartySearch
+	genesis        genesisSearch
 	// caughtUp is set if the last pass ran all its steps, with a complete index and a chain that advances.
 	caughtUp  bool
 	idleRetry sleep.Backoff
@@ -202,6 +203,9 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 		if err != nil {
 			return p.reportFailure(ctx, err)
 		}
+	}
+	if err := p.watchGenesis(ctx); err != nil && (ctx.Err() != nil || p.addIfReason(err) != nil) {
+		return p.reportFailure(ctx, err)
 	}
 	p.reportThirdParty()
 	if c.client != nil {

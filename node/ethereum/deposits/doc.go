@@ -49,7 +49,8 @@
 //  3. Only bytes that were read from the applied state are sent. So a leader that was paused can send only transactions
 //     that every later leader tracks too.
 //  4. A deposit is signed only if the index includes the head that the pass has read, and neither the index nor the beacon
-//     state has a deposit for the key. An event is ignored only after a final block has replaced its block.
+//     state has a deposit for the key. An event is ignored only after a final block has replaced its block. A genesis
+//     validator has no event, so a failed lookup in the beacon state holds the deposit back.
 //  5. A deposit gets another nonce only after a final block proves that it is lost. Either an attempt reverted in that
 //     block, or another transaction used the nonce and no attempt has a receipt or a DepositEvent. In the second case the
 //     account also stops until an operator resumes it. Timeouts, missing responses and "unknown transaction" prove nothing.

@@ -48,8 +48,8 @@ func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	}
 	c := &fsmpb.ObserveImports{}
 	for i, k := range keys {
-		// A key that has a validator status must have a deposit, even if none was found. The index lacks genesis validators and
-		// deposits before its start block.
+		// A key that has a validator status must have a deposit, even if none was found. The index lacks deposits before its
+		// start block.
 		if stakes[i] != nil || k.GetValidatorStatus() != "" {
 			c.Deposited = append(c.Deposited, k.GetPubkey())
 		} else if k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING {

@@ -28,7 +28,13 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 	if err != nil {
 		return nil, nil, err
 	}
-	earlier, err := p.index.Earlier(ctx, p.client, keys...)
+	var withoutEvent []validator.PublicKey
+	for i, key := range keys {
+		if stakes[i] == nil {
+			withoutEvent = append(withoutEvent, key)
+		}
+	}
+	earlier, err := p.index.Earlier(ctx, p.client, withoutEvent...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,8 +98,8 @@ func stakeOf(e depositindex.Event) *fsmpb.Stake {
 	return &fsmpb.Stake{TxHash: e.TxHash[:], BlockNumber: e.BlockNumber, Credentials: e.Credentials[:], AmountGwei: e.AmountGwei}
 }
 
-// inBeaconState reports whether the beacon state has a deposit for the key. It returns false if the index does not use the
-// beacon state.
+// inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only a genesis validator
+// counts.
 func (p *pass) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
 	earlier, err := p.index.Earlier(ctx, p.client, validator.PublicKey(pubkey))
 	return len(earlier) > 0, err

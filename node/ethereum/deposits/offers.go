@@ -33,10 +33,7 @@ func (p *pass) watchOffers(ctx context.Context) error {
 // checkOffered records the first valid deposit of each key that waits for an external payer. It repeats the lookup only when
 // the final block or the number of such keys has changed.
 func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
-	var awaited []*fsmpb.FoundKey
-	for k := range view.AwaitedKeys() {
-		awaited = append(awaited, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex()})
-	}
+	awaited := awaitedKeys(view)
 	now := [2]uint64{p.chain.Final, uint64(len(awaited))}
 	if now == p.offersChecked {
 		return nil
@@ -52,6 +49,13 @@ func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 	}
 	p.offersChecked = now
 	return nil
+}
+
+func awaitedKeys(view *fsm.View) (awaited []*fsmpb.FoundKey) {
+	for k := range view.AwaitedKeys() {
+		awaited = append(awaited, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex()})
+	}
+	return awaited
 }
 
 // searchOffered searches the chain for keys that were offered to an external payer but are missing from the state. Such keys
@@ -86,6 +90,11 @@ func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 			return err
 		}
 	}
+	if p.index.Anchor() == 0 {
+		if err := p.observeGenesisOffers(ctx, candidates); err != nil {
+			return err
+		}
+	}
 	if to == next {
 		return nil
 	}
@@ -116,10 +125,7 @@ func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64
 // firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit in a finalized block, each
 // with its first such deposit. Among the other keys, notFinal is the first that has a deposit waiting for finality, or nil.
 func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
-	keys := make([]validator.PublicKey, len(list))
-	for i, f := range list {
-		keys[i] = validator.PublicKey(f.GetPubkey())
-	}
+	keys := keysOfFound(list)
 	earlier, err := p.index.EarlierValid(ctx, p.client, keys...)
 	if err != nil {
 		return nil, nil, err

@@ -61,7 +61,9 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 	}
 	if !p.chain.HasFinal {
 		return waiting.For(waiting.RestoreUnsettled,
-			"recovering the next nonce of the funding account after a restore: the chain has no final block yet")
+			"recovering the next nonce of the funding account after a restore: the chain has no final block yet; "+
+				"if a custom network cannot finalize without this cluster's keys, "+
+				"run the servers with --confirmations 1 until the restore is confirmed")
 	}
 	if err := p.client.All(ctx, calls...); err != nil {
 		return err

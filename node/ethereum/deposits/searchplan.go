@@ -163,9 +163,9 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 
 func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
-	if unknown > wideGap || p.index.Anchor() > 0 {
-		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, or the local
-		// copy of the events lacks the oldest ones.
+	if unknown > wideGap || p.index.Anchor() > 0 || p.index.SeesGenesis() {
+		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, the local
+		// copy of the events lacks the oldest ones, or there are genesis validators, which have none.
 		return true, nil
 	}
 	for k := range view.Keys(nil) {

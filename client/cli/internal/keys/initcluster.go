@@ -45,7 +45,8 @@ seed rejects it.
 
 For a mnemonic that was used before, existing deposits are searched first: keys that have
 one go into quarantine and get no second deposit. Only one cluster at a time may use a
-mnemonic: first stop the old cluster permanently, with no deposit pending.
+mnemonic: first stop the old cluster permanently, with no deposit pending. Except on
+mainnet, genesis validators are found only if the servers have --beacon-api.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward init
@@ -69,6 +70,12 @@ because a validator may be using them, and get no second deposit: see keysteward
 list --state resting, and keysteward keys confirm-stopped
 `
 
+const genesisWarning = `warning: the servers have no beacon node, so they cannot see genesis validators, which have
+no deposit event. If this mnemonic has any, the cluster can pay for them again and give
+their keys to pods, and they are slashed: restart the servers with --beacon-api before a
+pod asks for keys
+`
+
 func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.file != "" && f.out != "" {
 		return kit.Usagef("--mnemonic-out is for a generated mnemonic: omit it, or --mnemonic-file")
@@ -88,6 +95,9 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if status.Installed && f.file == "" {
 		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: to compare a mnemonic with it, give --mnemonic-file",
 			status.Fingerprint)
+	}
+	if f.file != "" && status.GenesisUnseen {
+		fmt.Fprint(cmd.ErrOrStderr(), genesisWarning)
 	}
 	seed, err := f.seed(cmd, a)
 	if err != nil {

@@ -187,6 +187,9 @@ func foundDepositRows(g *kit.Grid, key wire.Key) {
 		where = "the beacon state"
 	}
 	deposit := fmt.Sprintf("%d gwei in %s, block %d", s.AmountGwei, where, s.BlockNumber)
+	if s.BlockNumber == 0 {
+		deposit = fmt.Sprintf("%d gwei in the genesis state", s.AmountGwei)
+	}
 	if isAdopted(key) {
 		g.Row("adopted", deposit+", before this cluster had the seed")
 	} else {

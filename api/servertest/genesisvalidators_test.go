@@ -1,0 +1,37 @@
+package servertest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		keys := pubkeys(64, 1)
+		stake := &fsmpb.Stake{TxHash: make([]byte, 32), Credentials: make([]byte, 32)}
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{
+			Found: []*fsmpb.FoundKey{{Pubkey: keys[0], Index: 64, Stake: stake}},
+		}}})
+		require.Contains(h, h.needs("keys-unconfirmed")[0].Text, "1 genesis validator")
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+			Pubkeys: keys, Reason: fsm.RetiredOperator, Detail: "another team", Force: true,
+		}}})
+		h.observeStatus(keys[0], "active_slashed")
+		h.pass(time.Minute)
+		h.needs("")
+	})
+}
+
+func TestSeedStatusSaysIfGenesisValidatorsAreUnseen(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, func(c *api.Config) { c.Validators.GenesisUnseen = true })
+	require.True(t, read[wire.SeedStatus](t, h.get("/v1/seed")).GenesisUnseen)
+}

@@ -1,0 +1,178 @@
+package deposits
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/depositindex"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// genesisSearch is the progress of searchGenesis. It outlasts a leadership session, because deriving the keys takes seconds.
+type genesisSearch struct {
+	restore string // restore is the ID of the state's last restore, which may have removed keys that were found.
+	next    uint64 // next is the first key index that was not searched yet.
+	found   uint64 // found is the highest index with a genesis validator, plus 1.
+	done    bool
+}
+
+// watchGenesis finds the stakes that are in the genesis state. A chain can have no blocks until those keys sign. So this step
+// needs only a beacon node, and also runs if there is no execution client or the other steps have to wait.
+func (p *pass) watchGenesis(ctx context.Context) error {
+	if !p.index.SeesGenesis() || p.index.Anchor() > 0 {
+		return nil
+	}
+	if err := p.observeGenesisOffers(ctx, awaitedKeys(p.session.View())); err != nil {
+		return err
+	}
+	if err := p.observeGenesisImports(ctx); err != nil {
+		return err
+	}
+	return p.searchGenesis(ctx)
+}
+
+// observeGenesisOffers records the stakes of those offered keys that are in the genesis state. Their block is 0, so they are
+// older than any search, and the keys go into quarantine.
+func (p *pass) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
+	found, err := p.atGenesis(ctx, list, p.stakeInState)
+	if err != nil {
+		return err
+	}
+	for chunk := range slices.Chunk(found, importChunk) {
+		if err := p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// observeGenesisImports ends the wait for a deposit of those imported keys that are in the genesis state.
+func (p *pass) observeGenesisImports(ctx context.Context) error {
+	view := p.session.View()
+	var list []*fsmpb.FoundKey
+	for _, check := range []fsmpb.DepositCheck{
+		fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED,
+	} {
+		for k := range view.KeysWithDepositCheck(check) {
+			list = append(list, &fsmpb.FoundKey{Pubkey: k.GetPubkey()})
+		}
+	}
+	found, err := p.atGenesis(ctx, list, stakeOf)
+	if err != nil {
+		return err
+	}
+	for chunk := range slices.Chunk(found, importChunk) {
+		c := &fsmpb.ObserveImports{}
+		for _, f := range chunk {
+			c.Deposited = append(c.Deposited, f.GetPubkey())
+		}
+		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveImports{ObserveImports: c}}); err != nil {
+			return fmt.Errorf("record %d imported keys as genesis validators: %w", len(chunk), err)
+		}
+	}
+	return nil
+}
+
+// searchGenesis adopts the seed's genesis validators while searchSeed cannot run. It does not replace that search, which also
+// reads the events, and for which deposits still wait.
+func (p *pass) searchGenesis(ctx context.Context) error {
+	view := p.session.View()
+	if restore := view.Meta().GetRestore().GetId(); restore != p.genesis.restore {
+		p.genesis = genesisSearch{restore: restore}
+	}
+	isUseful := !p.genesis.done && !p.indexed && !p.searched(view, nil)
+	isPossible := view.Secret(fsm.SecretSeed) != nil && !view.RestoreOpen() && canAdoptMore(view)
+	if !isUseful || !isPossible {
+		return nil
+	}
+	seed, err := p.seed(ctx)
+	if err != nil {
+		return err
+	}
+	defer seed.Zero()
+	for n := 0; n < searchPass/searchChunk && !p.genesis.done; n++ {
+		if err := p.searchGenesisNext(ctx, seed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) searchGenesisNext(ctx context.Context, seed *validator.Seed) error {
+	s := &p.genesis
+	plan := slices.Concat(searchPlan(nil, nil, s.found, true), namedRanges(p.cfg.StartIndexes))
+	indexes := nextIndexes(plan, s.next, searchChunk)
+	if len(indexes) == 0 {
+		s.done = true
+		p.log.Info("searched for genesis validators", "indexes", s.next)
+		return nil
+	}
+	pubkeys, err := p.cfg.searchedKeys(ctx, seed, indexes)
+	if err != nil {
+		return err
+	}
+	list := make([]*fsmpb.FoundKey, len(indexes))
+	for i, index := range indexes {
+		list[i] = &fsmpb.FoundKey{Pubkey: pubkeys[i], Index: index}
+	}
+	found, err := p.atGenesis(ctx, list, stakeOf)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		s.next = indexes[len(indexes)-1] + 1
+		return nil
+	}
+	// Do not skip ahead after finding a key: the next call must first search the indexes that the plan has left out after it.
+	next := endOfRun(indexes, found[0].GetIndex())
+	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool { return f.GetIndex() >= next })
+	if err := p.adoptMore(ctx, withoutAdopted(p.session.View(), found)); err != nil {
+		return err
+	}
+	s.found = found[len(found)-1].GetIndex() + 1
+	s.next = next
+	return nil
+}
+
+// endOfRun returns the first index after from that the sorted indexes lack.
+func endOfRun(indexes []uint64, from uint64) uint64 {
+	for _, index := range indexes {
+		if index == from {
+			from++
+		}
+	}
+	return from
+}
+
+// withoutAdopted omits the keys that were adopted before, so that a new leader neither proposes nor logs them again.
+func withoutAdopted(view *fsm.View, found []*fsmpb.FoundKey) []*fsmpb.FoundKey {
+	return slices.DeleteFunc(slices.Clone(found), func(f *fsmpb.FoundKey) bool { return view.Key(f.GetPubkey()).GetAdopted() != nil })
+}
+
+// atGenesis returns those keys of the list that are genesis validators, in the same order and with their stakes.
+func (p *pass) atGenesis(
+	ctx context.Context, list []*fsmpb.FoundKey, toStake func(depositindex.Event) *fsmpb.Stake,
+) (found []*fsmpb.FoundKey, err error) {
+	keys := keysOfFound(list)
+	stakes, err := p.index.AtGenesis(ctx, keys...)
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range list {
+		if e := stakes[keys[i]]; e != nil {
+			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: toStake(*e)})
+		}
+	}
+	return found, nil
+}
+
+func keysOfFound(list []*fsmpb.FoundKey) []validator.PublicKey {
+	keys := make([]validator.PublicKey, len(list))
+	for i, f := range list {
+		keys[i] = validator.PublicKey(f.GetPubkey())
+	}
+	return keys
+}
