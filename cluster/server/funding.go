@@ -50,7 +50,10 @@ func (o *depositOptions) funding(open keystoreOpener) (funding.Signer, error) {
 			return nil, fmt.Errorf("--funding-signer: %w", err)
 		}
 		return f, nil
-	case o.keystore == "" || o.passwordFile == "":
+	case o.keystore != "" && o.passwordFile == "":
+		return nil, errors.New("--funding-keystore needs --funding-password-file; " +
+			"a key in hexadecimal must first be encrypted, for example with geth account import")
+	case o.keystore == "":
 		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, " +
 			"or --funding-signer and --funding-address; if others pay for all stakes, set --deposits off")
 	}

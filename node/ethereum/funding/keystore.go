@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"regexp"
 	"sync"
 
 	"github.com/ethereum/go-ethereum/accounts/keystore"
@@ -41,12 +42,25 @@ type Keystore struct {
 	closed  bool
 }
 
+// plainKey matches a secret key in hexadecimal, as generators of test networks print it.
+var plainKey = regexp.MustCompile(`^\s*["']?(0[xX])?[0-9a-fA-F]{64}["']?\s*$`)
+
+var errPlainKey = errors.New("an unencrypted key in hexadecimal: save its 64 digits without 0x as KEYFILE, run " +
+	"geth account import --keystore FOLDER --password PASSWORDFILE KEYFILE, and give the new file in FOLDER together with PASSWORDFILE")
+
 // FromKeystore decrypts keyFile with the password in passwordFile. A final newline is not part of the password, and the file
 // can have any encoding that package textfile reads. Errors never contain the password.
 func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	encrypted, err := textfile.ReadDocument(keyFile)
+	if err != nil && plainKey.MatchString(keyFile) {
+		return nil, fmt.Errorf("funding account: expected the path of a file, got %w", errPlainKey)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("funding account: read keystore file: %w", err)
+	}
+	defer clear(encrypted)
+	if plainKey.Match(encrypted) {
+		return nil, fmt.Errorf("funding account: %s contains %w", keyFile, errPlainKey)
 	}
 	password, err := textfile.Read(passwordFile)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/accounts/keystore"
@@ -64,6 +65,21 @@ func TestFundingErrors(t *testing.T) {
 	require.ErrorContains(t, err, "password file")
 	_, err = FromKeystore(passwordFile, passwordFile)
 	require.ErrorContains(t, err, "invalid keystore file")
+}
+
+func TestKeyInHexadecimalIsRefusedWithAWayOn(t *testing.T) {
+	t.Parallel()
+	secret := strings.Repeat("5c", 32)
+	_, passwordFile, _ := writeKeystore(t, "pass")
+	given := []string{"0x" + secret, texttest.File(t, secret)}
+	for _, saved := range texttest.Forms(t, "0x"+secret) {
+		given = append(given, texttest.File(t, saved))
+	}
+	for _, keyFile := range given {
+		_, err := FromKeystore(keyFile, passwordFile)
+		require.ErrorContains(t, err, "geth account import")
+		require.NotContains(t, err.Error(), secret[:8])
+	}
 }
 
 func TestFundingFileEncodings(t *testing.T) {
