@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -17,16 +14,9 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/textfile"
 )
 
-const (
-	FlagKeysFile = "keys-file"
-	// maxKeysFile limits the size of --keys-file, in bytes. It is enough for a million keys in UTF-16.
-	maxKeysFile = 256 << 20
-	// thousands matches a thousands separator, as various languages write it, and the three digits after it.
-	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
-)
+const FlagKeysFile = "keys-file"
 
 // keyUse says which keys a command takes.
 type keyUse int
@@ -38,15 +28,9 @@ const (
 	shownKey
 )
 
-var (
-	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
-	// groupedNumber matches an ambiguous number such as 1,234, which could be one validator index or a list of two.
-	groupedNumber = regexp.MustCompile(`(?:^|\s|")((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?(?:$|\s|")`)
-)
-
-// takeKeys lets a command accept public keys and validator indexes, as arguments, as lists, or in a file. They are resolved
-// to full public keys, without duplicates, before the command's RunE is called. The value of the flag --into is resolved in
-// the same way.
+// takeKeys lets a command accept public keys, validator indexes and ranges of the seed, as arguments or in a file. They are
+// resolved to full public keys, without duplicates, before the command's RunE is called. The value of the flag --into is
+// resolved in the same way.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
@@ -64,7 +48,7 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 		if use != severalKeys && len(names) > 1 {
 			return kit.Usagef("%s takes one public key, got %d", kit.CommandPath(cmd), len(names))
 		}
-		lookup := &keyLookup{cmd: cmd, app: a, abbreviated: use == shownKey}
+		lookup := &keyLookup{cmd: cmd, app: a, use: use}
 		defer lookup.close()
 		keys, err := lookup.all(names)
 		if err != nil {
@@ -78,126 +62,11 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	return cmd
 }
 
-// keyName is a public key, its abbreviation or a validator index, in lower case. Errors show its position but not its
-// text, because the text could be a secret that was pasted by mistake.
-type keyName struct{ text, where string }
-
-func (n keyName) isIndex() bool { return validatorIndex.MatchString(n.text) }
-
-// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because some
-// commands act on all keys if they get none.
-func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, err error) {
-	var files []string
-	if cmd.Flags().Changed(FlagKeysFile) {
-		files = append(files, kit.FlagText(cmd, FlagKeysFile))
-	}
-	for i, arg := range args {
-		if arg == "-" {
-			files = append(files, arg)
-			continue
-		}
-		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero bytes, which leaves ASCII text
-		// after a byte-order mark. Remove that mark.
-		more, err := splitKeys(strings.TrimPrefix(arg, "\xff\xfe"), fmt.Sprintf("argument %d", i+1), use)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, more...)
-	}
-	for _, file := range files {
-		more, err := readKeys(cmd, file, use)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, more...)
-	}
-	if len(names) == 0 && len(args)+len(files) > 0 {
-		return nil, kit.Usagef("the list of keys is empty")
-	}
-	return names, nil
-}
-
-func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err error) {
-	from := cmd.InOrStdin()
-	label := "standard input"
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, kit.Usagef("--%s: %w", FlagKeysFile, err)
-		}
-		defer f.Close()
-		from = f
-		label = file
-	}
-	raw, err := textfile.ReadAll(from, "the list", maxKeysFile)
-	if err == nil {
-		raw, err = textfile.Document(raw)
-	}
-	if err != nil {
-		return nil, kit.Usagef("%s: %w", label, err)
-	}
-	if table := findKeyTable(string(raw)); table != nil {
-		return table.keys(label)
-	}
-	for i, line := range strings.Split(string(raw), "\n") {
-		line, _, _ = strings.Cut(line, "#")
-		where := fmt.Sprintf("%s, line %d", label, i+1)
-		more, err := splitKeys(strings.TrimPrefix(strings.TrimSpace(line), "- "), where, use)
-		if err != nil {
-			return nil, err
-		}
-		// A number on the same line as a public key could be a row number or a balance, so it must not be taken as an index.
-		if slices.ContainsFunc(more, func(n keyName) bool { return n.isIndex() != more[0].isIndex() }) {
-			return nil, kit.Usagef("%s has public keys and numbers: keep one column, either the keys or their validator indexes", where)
-		}
-		names = append(names, more...)
-	}
-	return names, nil
-}
-
-// splitKeys splits a list of keys at spaces and punctuation, so it also accepts a JSON list.
-func splitKeys(text, where string, use keyUse) ([]keyName, error) {
-	if m := groupedNumber.FindStringSubmatch(text); m != nil {
-		return nil, kit.Usagef("%s: %s can be one validator index or several: "+
-			"write an index with digits only, and put spaces between several", where, m[1])
-	}
-	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
-		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(`,;"'[]“”`, r)
-	})
-	names := make([]keyName, len(words))
-	for i, word := range words {
-		n := keyName{word, where}
-		if len(words) > 1 {
-			n.where += fmt.Sprintf(", item %d", i+1)
-		}
-		_, err := validator.ParsePublicKey(word)
-		if err != nil && !n.isIndex() && !use.allowsAbbreviation(word) {
-			hint := "give all of its digits, or a validator index"
-			if use == shownKey {
-				hint = "give all of its digits, or at least the first four, or a validator index"
-			}
-			return nil, kit.Usagef("%s: %w; %s", n.where, withoutCharacter(err, word), hint)
-		}
-		names[i] = n
-	}
-	return names, nil
-}
-
-// withoutCharacter replaces the parse error of word with one that gives only the position of the invalid character, because
-// word could be a secret. It returns err unchanged if all digits are hexadecimal.
-func withoutCharacter(err error, word string) error {
-	digits := strings.TrimPrefix(word, "0x")
-	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
-		return fmt.Errorf("%w: character %d is not a hexadecimal digit", validator.ErrPublicKey, len(word)-len(digits)+i+1)
-	}
-	return err
-}
-
-// keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations and validator indexes.
+// keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations and indexes.
 type keyLookup struct {
-	cmd         *cobra.Command
-	app         *kit.App
-	abbreviated bool
+	cmd *cobra.Command
+	app *kit.App
+	use keyUse
 
 	client *client.Client
 	// keys contains the result of candidates, sorted by public key.
@@ -206,6 +75,8 @@ type keyLookup struct {
 	byIndex map[string][]int
 	// derived maps a derivation index to its public key.
 	derived map[string]string
+	// seed is nil until a name needs it.
+	seed *seedKeys
 }
 
 func (l *keyLookup) close() {
@@ -218,21 +89,42 @@ func (l *keyLookup) all(names []keyName) ([]string, error) {
 	keys := []string{}
 	seen := map[string]bool{}
 	for _, name := range names {
-		key, err := l.one(name)
+		if err := l.cmd.Context().Err(); err != nil {
+			return nil, fmt.Errorf("look up the keys: %w", err)
+		}
+		named, err := l.several(name)
 		if err != nil {
 			return nil, err
 		}
-		if !seen[key] {
-			keys = append(keys, key)
-			seen[key] = true
+		for _, key := range named {
+			if !seen[key] {
+				keys = append(keys, key)
+				seen[key] = true
+			}
 		}
 	}
 	return keys, nil
 }
 
+// several returns the keys that a name stands for. It can omit keys that it has returned before.
+func (l *keyLookup) several(name keyName) ([]string, error) {
+	if name.kind != seedName || l.use != severalKeys {
+		key, err := l.one(name)
+		return []string{key}, err
+	}
+	r, err := parseSeedRange(name.text)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.loadSeed(); err != nil {
+		return nil, err
+	}
+	return l.seed.take(r)
+}
+
 // flag resolves the key in the named flag to a full public key. It does nothing if the command has no such flag.
 func (l *keyLookup) flag(name string) error {
-	names, err := splitKeys(kit.FlagText(l.cmd, name), "--"+name, oneKey)
+	names, err := keysOfFlag(l.cmd, name, oneKey)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -246,24 +138,61 @@ func (l *keyLookup) flag(name string) error {
 	return l.cmd.Flags().Set(name, key)
 }
 
-func (l *keyLookup) one(name keyName) (_ string, err error) {
+func (l *keyLookup) one(name keyName) (string, error) {
 	if key, err := validator.ParsePublicKey(name.text); err == nil {
 		return key.String(), nil
 	}
-	if l.client == nil {
-		l.client, err = kit.ConnectionOf(l.cmd).Open(l.cmd, l.app)
-		if err != nil {
-			return "", err
-		}
+	if name.kind == seedName {
+		return l.ofSeed(name.text)
+	}
+	if err := l.connect(); err != nil {
+		return "", err
 	}
 	ctx := l.cmd.Context()
 	if name.isIndex() {
 		key, err := l.ofIndex(ctx, name.text)
-		if !errors.Is(err, errNoIndex) || !l.abbreviated || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {
+		if !errors.Is(err, errNoIndex) || l.use != shownKey || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {
 			return key, err
 		}
 	}
 	return keyOfAbbreviation(ctx, l.client, name.text)
+}
+
+func (l *keyLookup) connect() (err error) {
+	if l.client == nil {
+		l.client, err = kit.ConnectionOf(l.cmd).Open(l.cmd, l.app)
+	}
+	return err
+}
+
+func (l *keyLookup) loadSeed() (err error) {
+	if l.seed != nil {
+		return nil
+	}
+	if err := l.connect(); err != nil {
+		return err
+	}
+	l.seed, err = loadSeedKeys(l.cmd.Context(), l.client)
+	return err
+}
+
+// ofSeed resolves an index of the seed, where only one key may be named.
+func (l *keyLookup) ofSeed(text string) (string, error) {
+	r, err := parseSeedRange(text)
+	if err != nil {
+		return "", err
+	}
+	if r.last != r.first {
+		return "", kit.Usagef("%s takes one public key here, but %s names %d", kit.CommandPath(l.cmd), text, r.last-r.first+1)
+	}
+	if err := l.loadSeed(); err != nil {
+		return "", err
+	}
+	at, _, err := l.seed.places(r)
+	if err != nil {
+		return "", err
+	}
+	return l.seed.keys[at].pubkey, nil
 }
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
@@ -287,17 +216,17 @@ func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	if explicit {
 		return key, nil
 	}
-	ambiguous := func(meaning, other string) error {
-		return fmt.Errorf("%s is the validator index of %s, and %s of %s: write index:%s for the first, or give the whole public key",
-			number, key, meaning, other, number)
+	ambiguous := func(meaning, other, way string) error {
+		return fmt.Errorf("%s is the validator index of %s, and %s of %s: write index:%s for the first, or %s",
+			number, key, meaning, other, number, way)
 	}
 	for _, other := range l.beginningWith(number) {
 		if other.Pubkey != key {
-			return "", ambiguous("the beginning", other.Pubkey)
+			return "", ambiguous("the beginning", other.Pubkey, "give the whole public key")
 		}
 	}
-	if other := l.derived[number]; other != "" && other != key && !l.abbreviated {
-		return "", ambiguous("the derivation index", other)
+	if other := l.derived[number]; other != "" && other != key && l.use != shownKey {
+		return "", ambiguous("the derivation index", other, seedPrefix+number+" for the second")
 	}
 	return key, nil
 }
@@ -338,7 +267,7 @@ func (l *keyLookup) load(ctx context.Context, number string) (err error) {
 
 // candidates returns all keys. A command that shows one key needs only those that its number can mean, if the servers can find them.
 func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
-	if l.abbreviated {
+	if l.use == shownKey {
 		meant, err := keysMeantBy(ctx, l.client, number)
 		if p, refused := errors.AsType[*client.Problem](err); !refused || p.Field != "validatorIndex" {
 			return meant, err

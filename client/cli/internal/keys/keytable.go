@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -20,6 +21,9 @@ type keyTable struct {
 
 // findKeyTable returns nil unless the first row is the header of such a table.
 func findKeyTable(text string) *keyTable {
+	if !namesColumn(text) {
+		return nil
+	}
 	if strings.HasPrefix(text, "sep=") {
 		text = "#" + text // This is Excel's name for the separator. As a comment, it still counts in line numbers.
 	}
@@ -41,6 +45,12 @@ func findKeyTable(text string) *keyTable {
 	return nil
 }
 
+// namesColumn reports whether the text begins as a table can. Parsing a list of one long line as CSV would need many times its size.
+func namesColumn(text string) bool {
+	const maxHeader = 1 << 20
+	return strings.Contains(strings.ToLower(text[:min(len(text), maxHeader)]), "pubkey")
+}
+
 // nextRow skips rows whose cells are all empty.
 func (t *keyTable) nextRow() ([]string, error) {
 	for {
@@ -51,24 +61,27 @@ func (t *keyTable) nextRow() ([]string, error) {
 	}
 }
 
-// keys accepts only whole public keys, because a number in that column has probably slipped in from another one.
-func (t *keyTable) keys(label string) (names []keyName, err error) {
-	for {
+// addKeys accepts only whole public keys, because a number in that column has probably slipped in from another one.
+func (t *keyTable) addKeys(ctx context.Context, list *keyList, label string) error {
+	for ctx.Err() == nil {
 		row, err := t.nextRow()
 		if errors.Is(err, io.EOF) {
-			return names, nil
+			return nil
 		}
 		if err != nil {
-			return nil, kit.Usagef("%s: %w", label, err)
+			return kit.Usagef("%s: %w", label, err)
 		}
 		line, _ := t.rows.FieldPos(0)
-		name := keyName{where: fmt.Sprintf("%s, line %d", label, line)}
+		text := ""
 		if t.column < len(row) {
-			name.text = strings.ToLower(strings.TrimSpace(row[t.column]))
+			text = strings.ToLower(strings.TrimSpace(row[t.column]))
 		}
-		if _, err := validator.ParsePublicKey(name.text); err != nil {
-			return nil, kit.Usagef("%s, column pubkey: %w; give the whole key, or delete the row", name.where, withoutCharacter(err, name.text))
+		if _, err := validator.ParsePublicKey(text); err != nil {
+			return kit.Usagef("%s, line %d, column pubkey: %w; give the whole key, or delete the row", label, line, withoutCharacter(err, text))
 		}
-		names = append(names, name)
+		if _, err := list.add(text); err != nil {
+			return kit.Usagef("%s: %w", label, err)
+		}
 	}
+	return fmt.Errorf("read the list of keys: %w", ctx.Err())
 }

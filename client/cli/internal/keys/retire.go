@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,8 +50,9 @@ Imported keys and keys in use are retired only with --force:
     you exit it.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward keys retire index:1234 --reason 'the validator has exited'",
-		RunE:    f.With(a, f.run),
+		Example: `  keysteward keys retire index:1234 --reason 'the validator has exited'
+  keysteward keys retire seed:64-127 --force --reason 'another team runs them'`,
+		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
@@ -85,6 +87,10 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		if err != nil {
 			return err
 		}
+	}
+	if slices.ContainsFunc(f.retired, func(key wire.Key) bool { return key.Pool == noPool }) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: retired keys still need a pool, or no named pool gets new deposits: "+
+			"name the same keys in keysteward keys move --pool default")
 	}
 	return nil
 }

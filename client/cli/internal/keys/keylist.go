@@ -1,0 +1,296 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/textfile"
+)
+
+const (
+	// maxKeysFile limits the size of --keys-file, in bytes. It is enough for a million keys in UTF-16.
+	maxKeysFile = 256 << 20
+	// maxKeyNames limits the memory for a file of short numbers. A file of public keys reaches maxKeysFile first.
+	maxKeyNames = 3_000_000
+	// thousands matches a thousands separator, as various languages write it, and the three digits after it.
+	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
+	// maxGroupedNumber is more than the length of any text that groupedNumber matches, in bytes.
+	maxGroupedNumber = 40
+)
+
+var (
+	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
+	// groupedNumber matches an ambiguous number such as 1,234, which could be one index or a list of two.
+	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?$`)
+	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name or content of a column.
+	attemptedKey = regexp.MustCompile(`^(0x|index:|[0-9]+$|[0-9a-f]{8})`)
+)
+
+// keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower case. Errors show its position
+// but not its text, because the text could be a secret that was pasted by mistake.
+type keyName struct {
+	text string
+	kind nameKind
+}
+
+type nameKind int
+
+const (
+	publicKeyName nameKind = iota
+	// numberName is a validator index without its prefix.
+	numberName
+	indexName
+	seedName
+	nameKinds
+)
+
+func (n keyName) isIndex() bool { return n.kind == numberName || n.kind == indexName }
+
+// keyList collects names in their order, without repetitions.
+type keyList struct {
+	use   keyUse
+	names []keyName
+	kinds map[string]nameKind
+}
+
+func newKeyList(use keyUse) *keyList { return &keyList{use: use, kinds: make(map[string]nameKind)} }
+
+// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because some
+// commands act on all keys if they get none.
+func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) {
+	list := newKeyList(use)
+	var files []string
+	if cmd.Flags().Changed(FlagKeysFile) {
+		files = append(files, kit.FlagText(cmd, FlagKeysFile))
+	}
+	for i, arg := range args {
+		if arg == "-" {
+			files = append(files, arg)
+			continue
+		}
+		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero bytes, which leaves ASCII text
+		// after a byte-order mark. Remove that mark.
+		if _, err := list.split(cmd.Context(), strings.TrimPrefix(arg, "\xff\xfe")); err != nil {
+			return nil, located(err, fmt.Sprintf("argument %d", i+1))
+		}
+	}
+	for _, file := range files {
+		if err := list.readInterruptibly(cmd.Context(), file, cmd.InOrStdin()); err != nil {
+			return nil, err
+		}
+	}
+	if len(list.names) == 0 && len(args)+len(files) > 0 {
+		return nil, kit.Usagef("the list of keys is empty")
+	}
+	return list.names, nil
+}
+
+// keysOfFlag returns the names in the value of a flag.
+func keysOfFlag(cmd *cobra.Command, flag string, use keyUse) ([]keyName, error) {
+	list := newKeyList(use)
+	if _, err := list.split(cmd.Context(), kit.FlagText(cmd, flag)); err != nil {
+		return nil, located(err, "--"+flag)
+	}
+	return list.names, nil
+}
+
+// readInterruptibly returns as soon as ctx ends, although a read from a pipe or terminal cannot be canceled. The list must not be
+// used after an error.
+func (l *keyList) readInterruptibly(ctx context.Context, file string, stdin io.Reader) error {
+	done := make(chan error, 1)
+	go func() { done <- l.read(ctx, file, stdin) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("read the list of keys: %w", ctx.Err())
+	}
+}
+
+func (l *keyList) read(ctx context.Context, file string, from io.Reader) error {
+	label := "standard input"
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return kit.Usagef("--%s: %w", FlagKeysFile, err)
+		}
+		defer f.Close()
+		from = f
+		label = file
+	}
+	raw, err := textfile.ReadAll(from, "the list", maxKeysFile)
+	if err == nil {
+		raw, err = textfile.Document(raw)
+	}
+	if err != nil {
+		return kit.Usagef("%s: %w", label, err)
+	}
+	text := string(raw)
+	if table := findKeyTable(text); table != nil {
+		return table.addKeys(ctx, l, label)
+	}
+	return l.addLines(ctx, text, label)
+}
+
+func (l *keyList) addLines(ctx context.Context, text, label string) error {
+	number := 0
+	isFirst := true
+	for line := range strings.Lines(text) {
+		number++
+		line, _, _ = strings.Cut(line, "#")
+		has, err := l.split(ctx, strings.TrimPrefix(strings.TrimSpace(line), "- "))
+		if bad, ok := errors.AsType[*nameError](err); ok && isFirst && bad.isText {
+			return kit.Usagef("%s, line %d is neither a list of keys nor a header with the column pubkey: "+
+				"in a CSV file, name the column of the public keys pubkey, and make that header the first row", label, number)
+		}
+		if err != nil {
+			return located(err, fmt.Sprintf("%s, line %d", label, number))
+		}
+		// A number on the same line as a key could be a row number or a balance, so it must not be taken as an index.
+		if has.mixesKeysAndNumbers() {
+			return kit.Usagef("%s, line %d has public keys and numbers: keep one column, either the keys or their validator indexes",
+				label, number)
+		}
+		isFirst = isFirst && has == kindSet{}
+	}
+	return nil
+}
+
+// kindSet says which kinds of names a text has.
+type kindSet [nameKinds]bool
+
+func (s kindSet) mixesKeysAndNumbers() bool {
+	if s[publicKeyName] {
+		return s[numberName] || s[indexName]
+	}
+	return s[seedName] && s[numberName]
+}
+
+// nameError is about a text with names. Its position is added later, because formatting one for every line would take longer
+// than parsing the line.
+type nameError struct {
+	error
+
+	item   int  // item counts the words of the text from 1. It is 0 if the error is about all of it.
+	isText bool // isText is set if the word does not resemble any name of a key.
+}
+
+func (e *nameError) Unwrap() error { return e.error }
+
+// located adds the position of a text to its nameError. It returns other errors unchanged.
+func located(err error, where string) error {
+	bad, ok := errors.AsType[*nameError](err)
+	if !ok {
+		return err
+	}
+	if bad.item > 0 {
+		where += fmt.Sprintf(", item %d", bad.item)
+	}
+	return kit.Usagef("%s: %w", where, bad.error)
+}
+
+func separatesKeys(r rune) bool {
+	if r <= unicode.MaxASCII {
+		return unicode.IsSpace(r) || r == ',' || r == ';' || r == '"' || r == '\'' || r == '[' || r == ']'
+	}
+	return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || r == '“' || r == '”'
+}
+
+// split adds the names in a text. It splits at spaces and punctuation, so it also accepts a JSON list.
+func (l *keyList) split(ctx context.Context, text string) (has kindSet, err error) {
+	if err := checkGroupedNumbers(text); err != nil {
+		return has, err
+	}
+	item := 0
+	for word := range strings.FieldsFuncSeq(text, separatesKeys) {
+		if err := ctx.Err(); err != nil {
+			return has, fmt.Errorf("read the list of keys: %w", err)
+		}
+		item++
+		name := strings.ToLower(word)
+		kind, err := l.add(name)
+		if err != nil {
+			if strings.TrimFunc(text, separatesKeys) == word {
+				item = 0
+			}
+			isText := errors.Is(err, validator.ErrPublicKey) && !attemptedKey.MatchString(name)
+			return has, &nameError{error: err, item: item, isText: isText}
+		}
+		has[kind] = true
+	}
+	return has, nil
+}
+
+func checkGroupedNumbers(text string) error {
+	if !strings.ContainsAny(text, ",'\u00a0\u202f") {
+		return nil
+	}
+	for field := range strings.FieldsFuncSeq(text, func(r rune) bool { return r <= ' ' || r == '"' }) {
+		if len(field) < len("1,234") || len(field) > maxGroupedNumber {
+			continue
+		}
+		if m := groupedNumber.FindStringSubmatch(field); m != nil {
+			return &nameError{error: fmt.Errorf("%s can be one validator index or several: "+
+				"write an index with digits only, and put spaces between several", m[1])}
+		}
+	}
+	return nil
+}
+
+// add checks a word in lower case, and adds it unless the list has it.
+func (l *keyList) add(word string) (nameKind, error) {
+	if kind, has := l.kinds[word]; has {
+		return kind, nil
+	}
+	kind, err := l.use.kindOf(word)
+	if err != nil {
+		return kind, err
+	}
+	if len(l.names) == maxKeyNames {
+		return kind, fmt.Errorf("the list names more than %d keys: divide it", maxKeyNames)
+	}
+	l.kinds[word] = kind
+	l.names = append(l.names, keyName{text: word, kind: kind})
+	return kind, nil
+}
+
+func (use keyUse) kindOf(word string) (nameKind, error) {
+	if strings.HasPrefix(word, seedPrefix) {
+		_, err := parseSeedRange(word)
+		return seedName, err
+	}
+	_, err := validator.ParsePublicKey(word)
+	switch {
+	case err == nil:
+		return publicKeyName, nil
+	case validatorIndex.MatchString(word) && strings.HasPrefix(word, "index:"):
+		return indexName, nil
+	case validatorIndex.MatchString(word):
+		return numberName, nil
+	case use.allowsAbbreviation(word):
+		return publicKeyName, nil
+	case use == shownKey:
+		return 0, fmt.Errorf("%w; give all of its digits, or at least the first four, or a validator index", withoutCharacter(err, word))
+	}
+	return 0, fmt.Errorf("%w; give all of its digits, or a validator index", withoutCharacter(err, word))
+}
+
+// withoutCharacter replaces the parse error of word with one that gives only the position of the invalid character, because
+// word could be a secret. It returns err unchanged if all digits are hexadecimal.
+func withoutCharacter(err error, word string) error {
+	digits := strings.TrimPrefix(word, "0x")
+	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
+		return fmt.Errorf("%w: character %d is not a hexadecimal digit", validator.ErrPublicKey, len(word)-len(digits)+i+1)
+	}
+	return err
+}
