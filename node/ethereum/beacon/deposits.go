@@ -137,7 +137,9 @@ func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) (
 }
 
 // readValidators fails if the answer has no list, which must not be taken for an empty one.
-func readValidators(ctx context.Context, c *beaconapi.Client, state string, keys []validator.PublicKey) (beaconapi.ValidatorsAnswer, error) {
+func readValidators(
+	ctx context.Context, c *beaconapi.Client, state string, keys []validator.PublicKey,
+) (beaconapi.ValidatorsAnswer, error) {
 	ids := make([]string, len(keys))
 	for i, key := range keys {
 		ids[i] = key.String()

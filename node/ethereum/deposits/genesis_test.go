@@ -82,8 +82,8 @@ func (y *youngNetwork) offer(count uint32) [][]byte {
 }
 
 // skipOfferSearch saves the derivation of thousands of keys. It leaves the last index of that search.
-func (y *youngNetwork) skipOfferSearch() (last uint64) {
-	last = fsm.FirstOfferedIndex + y.View().Meta().GetOffers().GetUsed() + offerGap - 1
+func (y *youngNetwork) skipOfferSearch(gap uint64) (last uint64) {
+	last = fsm.FirstOfferedIndex + y.View().Meta().GetOffers().GetUsed() + gap - 1
 	y.Propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: last}}})
 	return last
 }
@@ -197,7 +197,7 @@ func TestOfferedGenesisValidatorsAreQuarantined(t *testing.T) {
 			t.Parallel()
 			y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1, watchOnly))
 			keys := y.offer(2)
-			y.skipOfferSearch()
+			y.skipOfferSearch(offerGap)
 			y.inGenesis(fsm.FirstOfferedIndex)
 			change(y)
 			y.passes(y.controller(), y.Begin())
@@ -212,7 +212,7 @@ func TestOfferedKeyWithAnEventIsFreeWithoutABeaconNode(t *testing.T) {
 	y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1, watchOnly))
 	y.cfg.Beacon = nil
 	keys := y.offer(2)
-	y.skipOfferSearch()
+	y.skipOfferSearch(offerGap)
 	y.node.Set(func(n *beacontest.Node) { n.Down = true })
 	y.payOffered(0, poolOwner, validator.ActivationGwei, y.cfg.Network.ForkVersion)
 	y.passes(y.controller(), y.Begin())
@@ -223,7 +223,7 @@ func TestUnknownOfferedGenesisValidatorIsFound(t *testing.T) {
 	t.Parallel()
 	y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1, watchOnly))
 	y.putPool("genesis", &fsmpb.PoolSettings{External: true})
-	keys := y.inGenesis(y.skipOfferSearch())
+	keys := y.inGenesis(y.skipOfferSearch(wideGap))
 	require.NoError(t, y.controller().pass(t.Context(), y.Begin()))
 	require.True(t, fsm.IsQuarantinedSinceImport(y.View().Key(keys[0])), y.Detail())
 }

@@ -67,12 +67,12 @@ func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 	}
 	offers := view.Meta().GetOffers()
 	next := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex)
-	end := fsm.FirstOfferedIndex + offers.GetUsed() + offerGap
-	unknown, err := p.hasUnknownDeposits(view)
+	gap, err := p.offerSearchGap(view)
 	if err != nil {
 		return err
 	}
-	if !unknown || next >= end {
+	end := fsm.FirstOfferedIndex + offers.GetUsed() + gap
+	if gap == 0 || next >= end {
 		return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: next, SearchDone: true})
 	}
 	indexes := nextIndexes([]indexRange{{next, end}}, next, searchPass)
@@ -99,6 +99,19 @@ func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 		return nil
 	}
 	return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
+}
+
+// offerSearchGap returns how many indexes to search after the last known offer. It is 0 if the chain has no unknown stake.
+func (p *pass) offerSearchGap(view *fsm.View) (uint64, error) {
+	switch unknown, err := p.hasUnknownDeposits(view); {
+	case err != nil:
+		return 0, err
+	case unknown:
+		return offerGap, nil
+	case p.index.SeesGenesis():
+		return wideGap, nil // Only the genesis state can have such keys, and the first offer waits for this search.
+	}
+	return 0, nil
 }
 
 func needsOfferSearch(view *fsm.View) bool {

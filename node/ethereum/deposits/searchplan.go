@@ -158,14 +158,17 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 	if p.cfg.shortSearch || continuesBackup {
 		return false, nil // After a restore, the missing keys directly follow the keys in the backup.
 	}
+	if p.index.SeesGenesis() {
+		return true, nil // No event shows how many genesis validators there are.
+	}
 	return p.hasUnknownDeposits(view)
 }
 
 func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
-	if unknown > wideGap || p.index.Anchor() > 0 || p.index.SeesGenesis() {
-		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, the local
-		// copy of the events lacks the oldest ones, or there are genesis validators, which have none.
+	if unknown > wideGap || p.index.Anchor() > 0 {
+		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, or the local
+		// copy of the events lacks the oldest ones.
 		return true, nil
 	}
 	for k := range view.Keys(nil) {
