@@ -1,12 +1,14 @@
 package servertest
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -33,5 +35,5 @@ func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
 func TestSeedStatusSaysIfGenesisValidatorsAreUnseen(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Validators.GenesisUnseen = true })
-	require.True(t, read[wire.SeedStatus](t, h.get("/v1/seed")).GenesisUnseen)
+	require.True(t, read[wire.SeedStatus](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/seed", "")).GenesisUnseen)
 }
