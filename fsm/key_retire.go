@@ -48,8 +48,24 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 		w.rememberKeystore(w.key(pubkey), was.GetHolder())
 	}
 	w.dropRetired(g)
+	w.placeGenesisKeys(c.GetPubkeys())
 	w.assignKeys()
 	return Result{}
+}
+
+// placeGenesisKeys gives the default pool to the genesis validators that an operator has retired before she chose their pool. No pool
+// has paid for them, and they usually belong to another team that shares the mnemonic.
+func (w keyTxn) placeGenesisKeys(pubkeys [][]byte) {
+	if !w.follows(retiredGenesisKeysNeedNoPool) {
+		return
+	}
+	for _, pubkey := range pubkeys {
+		k := w.key(pubkey)
+		atGenesis := k.GetAdopted() != nil && k.GetAdopted().GetBlockNumber() == 0 && !IsOfferedIndex(k)
+		if atGenesis && IsUnplaced(k) && k.GetRetiredReason() == RetiredOperator {
+			w.pools().move([]*fsmpb.Key{k}, nil, nil)
+		}
+	}
 }
 
 // checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's retirement of a key in use, unless

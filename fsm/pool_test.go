@@ -258,6 +258,18 @@ func TestPoolsTakeTurnsAtTheFundingAccount(t *testing.T) {
 	require.Equal(t, []string{"a", "b", DefaultPool, "a", "b", "a", "a"}, order)
 }
 
+func TestRetiredGenesisValidatorsWaitForNoPool(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("a")
+	paid := &fsmpb.FoundKey{Pubkey: pubkey(1), Index: 1, Stake: &fsmpb.Stake{TxHash: hash32(1), BlockNumber: 3, AmountGwei: 32e9}}
+	atGenesis := &fsmpb.FoundKey{Pubkey: pubkey(0), Stake: &fsmpb.Stake{TxHash: make([]byte, 32), AmountGwei: 32e9}}
+	r.ok(&fsmpb.AdoptMoreKeys{Found: []*fsmpb.FoundKey{atGenesis, paid}})
+	r.ok(&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 2), Reason: RetiredOperator, Force: true})
+	r.requireKeys(DefaultPool, fsmpb.KeyState_KEY_STATE_RETIRED, pubkey(0))
+	r.requireKeys(NoPool, fsmpb.KeyState_KEY_STATE_RETIRED, pubkey(1))
+}
+
 func TestAdoptedKeysWaitForTheirPool(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) { r.putPool("a", sharedAt(2)) }, func(r *replica) { r.payPools() })

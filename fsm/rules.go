@@ -170,4 +170,6 @@ const (
 	sourcesAreAssumed rule = GenesisLevel
 	// A key whose other signers stopped before genesis gets no watermark. Before, it could not sign in epoch 0.
 	watermarksBeginAtGenesis rule = GenesisLevel
+	// A genesis validator that an operator retires does not wait for a pool.
+	retiredGenesisKeysNeedNoPool rule = GenesisLevel
 )

@@ -122,14 +122,21 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 	if x.Anchor() == 0 {
 		return x.AtGenesis(ctx, keys...)
 	}
-	return x.earlier(ctx, c, keys, func(validator.DepositData) bool { return true })
+	return x.earlierOrAtGenesis(ctx, c, keys, func(validator.DepositData) bool { return true })
 }
 
 // EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its validator. Unlike
-// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard. It gives a
-// genesis validator the block number 0. Its result is empty without an anchor, where events come first.
+// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard. Its result
+// is empty without an anchor, where events come first.
 func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
-	found, err := x.earlier(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+	return x.earlierOrAtGenesis(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+}
+
+// earlierOrAtGenesis gives the genesis validators among the results the block number 0.
+func (x *Index) earlierOrAtGenesis(
+	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
+) (map[validator.PublicKey]*Event, error) {
+	found, err := x.earlier(ctx, c, keys, counts)
 	if err != nil {
 		return nil, err
 	}
