@@ -100,11 +100,15 @@ func wrongVotesItem(g beacon.Group) item {
 
 func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
 	it := podItem(attention.BlockLost, p, r.Lost.First)
-	it.title = it.object + " loses blocks"
+	it.title = it.object + " lost a block"
 	it.text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
-		it.text += " Another pod with the key now goes first, unless it asks more than 500 ms later."
+		it.text += " Another pod with the key now goes first, unless it asks more than 500 ms later or loses a block too."
+	}
+	if r.Lost.Count > 1 {
+		it.title = it.object + " loses blocks"
+		it.text += " This fault outlasts the item, until a block of the pod lands, or the pod is paused or replaced."
 	}
 	it.action = "Check that its beacon node is synced and has peers, and that its builder delivers. " +
 		"Pause the pod until then, if the pool's other pods have no fault."

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -88,8 +90,9 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 	})
 	afterLoss("until its twin loses one", func(w *twinWorld, first, second *twin) {
 		second.losesBlocks = true
-		w.run(3)
-		require.False(w, w.resultsOf(first).GoesLast)
+		signed := w.resultsOf(first).BlocksSigned
+		w.run(5)
+		require.Greater(w, w.resultsOf(first).BlocksSigned, signed)
 		require.True(w, w.resultsOf(second).GoesLast)
 	})
 	afterLoss("until it has a new UID", func(w *twinWorld, first, _ *twin) {
@@ -112,12 +115,13 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		targets := []*fsmpb.PauseTarget{fsm.PodTarget(first.Pod)}
 		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{Targets: targets, Reason: "test"}}})
 		w.run(3)
+		first.losesBlocks = false
 		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{Targets: targets}}})
 		w.beforeSlot = func() { require.Empty(w, w.blamed()) }
 		w.run(2)
 		require.Contains(w, w.needs("block-missed")[0].Text, "signed for ns/first")
-		require.Positive(w, w.resultsOf(second).SoleKeys, "no block has shown that the repair worked")
-		require.True(w, w.resultsOf(first).GoesLast)
+		require.Zero(w, w.resultsOf(second).SoleKeys)
+		require.False(w, w.resultsOf(first).GoesLast, "it can show that the repair worked")
 	})
 	withTwins(t, "a lost payload counts too", func(w *twinWorld, first, _ *twin) {
 		w.block.builder = selfBuilder
@@ -125,6 +129,44 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		w.run(8)
 		require.Equal(w, []string{"block-lost ns/first"}, w.blamed())
 		require.EqualValues(w, 2, w.day().LostPayloads)
+	})
+}
+
+func TestOneLostBlockEndsWithItsItem(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w, first, _ := newTwinWorld(h)
+		hasNote := func() bool { return strings.Contains(w.get("/v1/overview").Body.String(), "whose last block was lost") }
+		first.losesBlocks = true
+		w.beforeSlot = func() {
+			first.losesBlocks = first.losesBlocks && simProposer(w.slot) >= simSlots
+			first.skipsBlocks = !first.losesBlocks
+		}
+		w.run(3)
+		w.beforeSlot = nil
+		first.skipsBlocks = false
+		w.run(1)
+		require.Equal(w, []string{"block-lost ns/first"}, w.blamed())
+		for range time.Hour / (simSlots * simSlot) {
+			hasItem := len(w.blamed()) > 0
+			r := w.resultsOf(first)
+			require.Equal(w, []bool{hasItem, hasItem, hasItem}, []bool{r.GoesLast, len(r.Faults) > 0, hasNote()})
+			w.run(1)
+		}
+		require.Empty(w, w.blamed())
+	})
+}
+
+func TestNewLeaderDoesNotKnowAPodsFaultsYet(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w, first, _ := newTwinWorld(h)
+		first.losesBlocks = true
+		w.run(4)
+		w.changeLeader()
+		w.run(1)
+		page := w.pageText("/ui/pools", bearing(w.tokens[access.RoleOperator]))
+		require.Regexp(w, `first\W.{0,30}faults not known yet`, page)
 	})
 }
 

@@ -116,8 +116,8 @@ func (t *tracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator
 		return false
 	}
 	for _, seat := range table.responsible(key) {
-		other := t.healthy(view, table.ready[seat])
-		if other != nil && other.signing && other.results.MayGoFirst() && other.keys[key].servesIn(epoch) {
+		other, state := t.stateOf(view, table.ready[seat])
+		if state.May().Replace && other.keys[key].servesIn(epoch) {
 			return true
 		}
 	}

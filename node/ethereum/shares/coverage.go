@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -93,8 +94,8 @@ type copiesOfKey struct {
 	best  *Results
 }
 
-func (c copiesOfKey) with(group string, r *Results) copiesOfKey {
-	sound := r.IsSound()
+func (c copiesOfKey) with(group string, r *Results, state results.State) copiesOfKey {
+	sound := state.May().Relieve
 	if c.pods == 0 || (sound && !c.sound) {
 		c.best = r
 		c.sound = sound
@@ -120,7 +121,7 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 	for _, key := range table.keys {
 		n := copies[validator.PublicKey(key)]
 		if n.pods < table.copies && view.Key(key).GetHolder() != nil {
-			n = n.with("", &Results{})
+			n = n.with("", &Results{}, results.Sound)
 		}
 		if n.best != nil {
 			n.best.SoleKeys++
@@ -146,7 +147,7 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 
 // servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no report and no duty.
 type servingPod struct {
-	healthy, signing bool
+	state results.State
 	// loaded lacks the keys that the pod has loaded but does not use, which unused counts.
 	loaded  []validator.PublicKey
 	unused  int
@@ -157,8 +158,8 @@ func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) se
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.pod(m, now)
-	serving := servingPod{healthy: t.healthy(view, m) != nil, signing: p.signing, loaded: make([]validator.PublicKey, 0, len(p.keys))}
-	serving.results = new(p.results)
+	_, state := t.stateOf(view, m)
+	serving := servingPod{state: state, loaded: make([]validator.PublicKey, 0, len(p.keys)), results: new(p.results)}
 	for key, k := range p.keys {
 		switch {
 		case !k.loaded, !p.live:
@@ -179,15 +180,16 @@ func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group 
 	if loaded := len(p.loaded) + p.unused; loaded > 0 {
 		c.Loaded[uid] += loaded
 	}
-	if !p.healthy {
+	may := p.state.May()
+	if !may.TakeKeys {
 		return
 	}
-	if p.signing {
+	if may.Work {
 		c.Working[uid] = true
 	}
 	for i, key := range p.loaded {
-		if p.signing || !isActive(view, p.loaded[i][:]) {
-			copies[key] = copies[key].with(group, p.results)
+		if may.Work || !isActive(view, p.loaded[i][:]) {
+			copies[key] = copies[key].with(group, p.results, p.state)
 		}
 	}
 }

@@ -39,6 +39,9 @@
 // log, so a failed pod causes no extra copies. A pod that signs through a node of version 9b7ab5f5 then counts as working if its
 // proxy reports signed attestations, but it covers no key.
 //
+// From both values and the pod's results, tracker.stateOf derives one [results.State]. Its table of rights is all that access,
+// handover, order and coverage know of the quality of another pod.
+//
 // # The keys of a pod
 //
 // A pod has each of its keys for one of four reasons:

@@ -34,9 +34,10 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 		return h
 	}
 	// A leaving pod needs only one successor, which must not be worse at proposing.
-	needsProposer := !isReady(m) && !t.pod(m, now).results.FailsProposals()
+	_, own := t.stateOf(view, m)
+	needsProposer := !isReady(m) && own.May().Replace
 	for i, other := range table.ready {
-		if p := t.healthy(view, other); p != nil && (!needsProposer || !p.results.FailsProposals()) {
+		if p, state := t.stateOf(view, other); state.May().TakeKeys && (!needsProposer || state.May().Replace) {
 			h.healthy[i] = p
 		}
 	}

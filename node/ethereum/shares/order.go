@@ -1,6 +1,10 @@
 package shares
 
-import "time"
+import (
+	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
+)
 
 const (
 	// twinWait is the longest time for which a request for a block waits for another pod's.
@@ -41,8 +45,12 @@ func (s *Shares) LetsTwinGoFirst(r *Request) bool {
 		return false
 	}
 	p.waitedIn = r.Slot
-	for _, twin := range t.pods {
-		if twin.isWorking() && twin.results.MayGoFirst() && twin.keys[r.Key].servesIn(t.epochOf(r.Slot)) {
+	view := t.session.View()
+	for id, twin := range t.pods {
+		if !twin.keys[r.Key].servesIn(t.epochOf(r.Slot)) || !results.GoesBefore(&twin.results, &p.results) {
+			continue
+		}
+		if _, state := t.stateOf(view, view.PoolPod(id.proto())); state.May().BeAwaited {
 			return true
 		}
 	}

@@ -49,8 +49,6 @@ type pod struct {
 	waitedIn uint64
 }
 
-func (p *pod) isWorking() bool { return p.live && p.signing && p.work != fsmpb.PoolPod_WORK_FAILED }
-
 // podKey is the leader's record of one key of a pod. It exists if the key is or recently was assigned to the pod, or if the pod
 // has loaded it. All numbers are epochs.
 type podKey struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -108,14 +109,16 @@ func (t *tracker) pod(m *fsmpb.PoolPod, now time.Time) *pod {
 	return t.pods[id]
 }
 
-// healthy returns the leader's in-memory record of a pod if the pod is healthy, and nil otherwise. A pod is healthy if its
-// validator client answers and the pod is neither failed nor paused.
-func (t *tracker) healthy(view *fsm.View, m *fsmpb.PoolPod) *pod {
-	p := t.pods[idOf(m.GetPod())]
-	if p == nil || !p.live || p.work == fsmpb.PoolPod_WORK_FAILED || isPodPaused(view, m) {
-		return nil
+// stateOf returns the leader's in-memory record of a pod, and its state. Only a pod that is out can lack a record.
+func (t *tracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*pod, results.State) {
+	switch p := t.pods[idOf(m.GetPod())]; {
+	case p == nil, !p.live, p.work == fsmpb.PoolPod_WORK_FAILED, isPodPaused(view, m):
+		return p, results.Out
+	case !p.signing:
+		return p, results.Idle
+	default:
+		return p, results.StateOf(&p.results)
 	}
-	return p
 }
 
 func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
@@ -172,7 +175,8 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 		if state := t.presence(view, m, p, now); state != m.GetState() {
 			records = append(records, &fsmpb.PoolPod{Pool: m.GetPool(), Pod: m.GetPod(), State: state, Work: m.GetWork(), Group: m.GetGroup()})
 		}
-		if stalled || !p.isWorking() {
+		results.Expire(&p.results, now)
+		if _, state := t.stateOf(view, m); stalled || !state.May().Work {
 			p.steadyFrom = t.firstProposalEpoch(now)
 		}
 		if epochEnded {

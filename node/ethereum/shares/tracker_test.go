@@ -133,14 +133,14 @@ func TestFailedPodProposesIfTheOtherLosesBlocks(t *testing.T) {
 	w := newWorld(t, 2)
 	w.pods[0].broken = true
 	w.run(3)
-	w.tracker.pods[idOf(w.pods[1].pod)].results.GoesLast = true
+	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 2
 	require.NoError(t, w.check(w.pods[0], w.pods[0].anyKey(), Block))
 }
 
 func TestLeavingPodWaitsForOneThatProposes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
-	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 1
+	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 2
 	w.pods[0].state = Leaving
 	w.run(1)
 	require.False(t, w.pods[0].share.Covered)

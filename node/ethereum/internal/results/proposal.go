@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// lossMemory is how long a single lost block counts against a pod. Its attention item lasts as long.
+const lossMemory = time.Hour
+
 // Copies sorts the pods that had the key of a proposal by what they did. Several get the signature if they ask for the same block.
 type Copies struct {
 	Signed, LostRace, DidNotAsk []*Record
@@ -20,9 +23,9 @@ func (c Copies) Add(p Proposal, at time.Time) {
 	}
 	for _, r := range c.Signed {
 		r.BlocksSigned++
-	}
-	if p.Outcome == Lost || p.Outcome == Doubtful {
-		c.sendSignersLast()
+		if p.Outcome == Lost || p.Outcome == Doubtful {
+			r.lose(p, at)
+		}
 	}
 	unreported := p.Outcome == Landed && len(c.Signed) == 0
 	if p.Outcome == Excused || p.Outcome == Doubtful || unreported {
@@ -36,50 +39,56 @@ func (c Copies) Add(p Proposal, at time.Time) {
 	}
 	if p.Outcome == Landed {
 		c.land()
-	} else {
-		c.lose(p.Slot, at)
 	}
 }
 
 func (c Copies) land() {
 	// A block does not clear a pod if a twin without a loss may have published it.
-	provesNothing := slices.ContainsFunc(c.Signed, func(r *Record) bool { return !r.GoesLast && r.Lost.Count == 0 })
+	provesNothing := slices.ContainsFunc(c.Signed, func(r *Record) bool { return !r.GoesLast && r.inARow.Count == 0 })
 	for _, r := range c.Signed {
 		r.BlocksLanded++
 		if !provesNothing {
-			r.GoesLast = false
-			r.Lost = Losses{}
+			r.forgetLosses()
 		}
 	}
 }
 
-func (c Copies) lose(slot uint64, at time.Time) {
-	for _, r := range c.Signed {
-		if at.Before(r.pausedAt) {
-			continue
-		}
-		if r.Lost.Count == 0 {
-			r.Lost.First = at
-		}
-		r.Lost.Count++
-		r.Lost.Last = at
-		r.Lost.LastSlot = slot
-	}
-}
-
-func (c Copies) sendSignersLast() {
-	for _, r := range c.Signed {
-		r.GoesLast = true
-	}
-	// Of three copies, the untried one is next. Two broken ones would otherwise take turns forever.
-	twins := slices.Concat(c.LostRace, c.DidNotAsk)
-	if len(c.Signed) == 0 || slices.ContainsFunc(twins, (*Record).MayGoFirst) {
+func (r *Record) lose(p Proposal, at time.Time) {
+	if at.Before(r.pausedAt) {
 		return
 	}
-	for _, r := range twins {
+	r.GoesLast = true
+	r.lostAt = at
+	if p.Outcome == Doubtful {
+		return
+	}
+	if r.inARow.Count == 0 {
+		r.inARow.First = at
+	}
+	r.inARow.Count++
+	r.inARow.Last = at
+	r.inARow.LastSlot = p.Slot
+	r.Lost = r.inARow
+}
+
+func (r *Record) forgetLosses() {
+	r.GoesLast = false
+	r.Lost = Losses{}
+	r.inARow = Losses{}
+}
+
+// Expire ends the effects of a single loss after lossMemory. A pod that goes last gets no block with which it could end them.
+func Expire(r *Record, now time.Time) {
+	if r.Lost.areRepeated() {
+		return
+	}
+	if now.Sub(r.Lost.Last) > lossMemory {
+		r.Lost = Losses{}
+	}
+	if now.Sub(r.lostAt) > lossMemory {
 		r.GoesLast = false
 	}
 }
 
-// MayGoFirst reports whether the pod's block is worth waiting for.
-func (r *Record) MayGoFirst() bool { return !r.GoesLast && !r.SkipsBlocks() }
+// GoesBefore reports whether a's block is preferred to b's. If both have lost one, they take turns.
+func GoesBefore(a, b *Record) bool { return b.GoesLast && (!a.GoesLast || a.lostAt.Before(b.lostAt)) }

@@ -9,12 +9,17 @@ import (
 
 var slotTime = time.Unix(1000, 0)
 
-func TestThirdCopyIsNextAfterTwoHaveLost(t *testing.T) {
+func TestDeprecatedPredicatesFollowTheState(t *testing.T) {
 	t.Parallel()
-	var a, b, c Record
-	Copies{Signed: []*Record{&a}, LostRace: []*Record{&b, &c}}.Add(Proposal{Outcome: Lost}, slotTime)
-	Copies{Signed: []*Record{&b}, LostRace: []*Record{&a, &c}}.Add(Proposal{Outcome: Lost}, slotTime)
-	require.Equal(t, []bool{true, true, false}, []bool{a.GoesLast, b.GoesLast, c.GoesLast})
+	for want, r := range map[[3]bool]*Record{
+		{true, false, true}:   {},
+		{true, false, false}:  {SkippedSync: skippedSyncEpochs},
+		{false, false, false}: {GoesLast: true, Lost: Losses{Count: 1}},
+		{true, true, false}:   {Lost: Losses{Count: 2}},
+		{false, true, false}:  {SkippedBlocks: skippedBlocks},
+	} {
+		require.Equal(t, want, [3]bool{r.MayGoFirst(), r.FailsProposals(), r.IsSound()}, "%+v", r)
+	}
 }
 
 func TestBlockThatATwinAlsoHadClearsNobody(t *testing.T) {
@@ -26,7 +31,7 @@ func TestBlockThatATwinAlsoHadClearsNobody(t *testing.T) {
 	require.True(t, a.GoesLast)
 	both.Add(Proposal{Outcome: Lost}, slotTime)
 	both.Add(Proposal{Outcome: Landed}, slotTime)
-	require.True(t, a.IsSound() && b.IsSound(), "pods that always build the same block recover together")
+	require.Equal(t, []State{Sound, Sound}, []State{StateOf(&a), StateOf(&b)}, "pods that always build the same block recover together")
 }
 
 func TestLossFromBeforeAPauseIsNoFault(t *testing.T) {
@@ -35,4 +40,5 @@ func TestLossFromBeforeAPauseIsNoFault(t *testing.T) {
 	a.Pause(slotTime.Add(time.Second))
 	Copies{Signed: []*Record{&a}}.Add(Proposal{Outcome: Lost}, slotTime)
 	require.Empty(t, a.Faults())
+	require.False(t, a.GoesLast)
 }

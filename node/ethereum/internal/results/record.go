@@ -20,9 +20,10 @@ type Record struct {
 	BlocksSigned int64 `json:"blocksSigned,omitempty"`
 	BlocksLanded int64 `json:"blocksLanded,omitempty"`
 	// SkippedBlocks counts the latest proposals in a row for which only a twin asked.
-	SkippedBlocks int    `json:"skippedBlocks,omitempty"`
-	Lost          Losses `json:"lost,omitzero"`
-	// GoesLast is true while the pod's requests for blocks wait for a twin.
+	SkippedBlocks int `json:"skippedBlocks,omitempty"`
+	// Lost is empty again an hour after a single loss.
+	Lost Losses `json:"lost,omitzero"`
+	// GoesLast is true while the pod's requests for blocks wait for a twin that has lost no block, or an earlier one.
 	GoesLast bool `json:"goesLast,omitempty"`
 
 	// SyncDue and SyncAsked count one duty for each key and epoch. SkippedSync counts the latest epochs in a row with a skipped one.
@@ -41,6 +42,9 @@ type Record struct {
 	WrongVotes VoteStreak `json:"wrongVotes,omitzero"`
 
 	pausedAt time.Time
+	// inARow is like Lost, but does not expire. lostAt is the time of the latest loss, including a doubtful one.
+	inARow Losses
+	lostAt time.Time
 }
 
 // Losses describes the latest blocks in a row that were signed for a pod and lost.
@@ -51,19 +55,14 @@ type Losses struct {
 	LastSlot uint64    `json:"lastSlot"`
 }
 
+// areRepeated reports whether the losses are more than bad luck.
+func (l Losses) areRepeated() bool { return l.Count > 1 }
+
 // SkipsBlocks reports whether the pod is known not to propose.
 func (r *Record) SkipsBlocks() bool { return r.SkippedBlocks >= skippedBlocks }
 
 // SkipsSync reports whether the pod is known to leave out sync committee messages.
 func (r *Record) SkipsSync() bool { return r.SkippedSync >= skippedSyncEpochs }
-
-// FailsProposals reports whether the pod is known to lose or to skip blocks.
-func (r *Record) FailsProposals() bool { return r.Lost.Count > 0 || r.SkipsBlocks() }
-
-// IsSound reports whether nothing speaks against the pod's work with the keys that it uses.
-func (r *Record) IsSound() bool {
-	return !r.GoesLast && !r.FailsProposals() && !r.SkipsSync() && !r.WrongVotes.IsFault()
-}
 
 // Faults returns the pod's faults as the API names them, the worst first.
 func (r *Record) Faults() (faults []string) {
@@ -81,12 +80,12 @@ func (r *Record) Faults() (faults []string) {
 	return faults
 }
 
-// Pause forgets the faults, because an operator pauses a pod to repair it, and its next block can be weeks away. GoesLast stays,
-// since it costs nothing if the repair has worked, and so does KeysUnused, which the next epoch corrects.
+// Pause forgets the faults, because an operator pauses a pod to repair it, and its next block can be weeks away. KeysUnused stays,
+// since the next epoch corrects it.
 func (r *Record) Pause(now time.Time) {
 	r.pausedAt = now
 	r.Failed = false
-	r.Lost = Losses{}
+	r.forgetLosses()
 	r.SkippedBlocks = 0
 	r.SkippedSync = 0
 	r.WrongVotes = VoteStreak{}

@@ -1,0 +1,74 @@
+package results
+
+// State is the one judgment of a pod on which the leader acts. A pod has the first state that applies to it.
+type State uint8
+
+const (
+	// Out means that the pod's client does not answer, or that the pod has failed or is paused.
+	Out State = iota
+	// Idle means that the pod does not attest, and is not to blame: it is new, has no duties, or no pod of its pool attests.
+	Idle
+	// SkipsBlocks means that only twins asked for the latest blocks of its keys.
+	SkipsBlocks
+	// LosesBlocks means that at least two of its blocks in a row were lost.
+	LosesBlocks
+	// Flawed means that it has another fault, such as wrong votes or a single lost block.
+	Flawed
+	// Sound means that nothing is known against its work with the keys that it uses.
+	Sound
+)
+
+// Rights says what a pod in some state may do.
+type Rights struct {
+	// TakeKeys lets it take over keys from a pod that stays.
+	TakeKeys bool
+	// Replace lets it stand in for a proposer: a failed twin gets no block, and a stopping one need not wait for another pod.
+	Replace bool
+	// Work makes it a copy of its active keys.
+	Work bool
+	// BeAwaited lets the block of a twin wait for its own, if the order says so: see [GoesBefore].
+	BeAwaited bool
+	// Relieve keeps its keys from being the sole keys of a twin.
+	Relieve bool
+}
+
+// May is the table of what each state may do. A right applies only to the keys that the pod is seen to serve.
+func (s State) May() Rights {
+	return [...]Rights{
+		Out:         {},
+		Idle:        {TakeKeys: true, Replace: true},
+		SkipsBlocks: {TakeKeys: true, Work: true},
+		LosesBlocks: {TakeKeys: true, Work: true, BeAwaited: true},
+		Flawed:      {TakeKeys: true, Replace: true, Work: true, BeAwaited: true},
+		Sound:       {TakeKeys: true, Replace: true, Work: true, BeAwaited: true, Relieve: true},
+	}[s]
+}
+
+// StateOf returns the state of a pod that attests. The caller knows whether it is [Out] or [Idle] instead.
+func StateOf(r *Record) State {
+	switch {
+	case r.SkipsBlocks():
+		return SkipsBlocks
+	case r.Lost.areRepeated():
+		return LosesBlocks
+	case r.Lost.Count > 0, r.SkipsSync(), r.WrongVotes.IsFault():
+		return Flawed
+	default:
+		return Sound
+	}
+}
+
+// MayGoFirst reports whether the pod does not go last and does not skip blocks.
+//
+// Deprecated: use GoesLast and [Record.SkipsBlocks].
+func (r *Record) MayGoFirst() bool { return !r.GoesLast && StateOf(r).May().BeAwaited }
+
+// FailsProposals reports whether the pod is known to lose or to skip blocks. One lost block does not show that.
+//
+// Deprecated: use Lost and [Record.SkipsBlocks].
+func (r *Record) FailsProposals() bool { return !StateOf(r).May().Replace }
+
+// IsSound reports whether nothing speaks against the pod's work with the keys that it uses.
+//
+// Deprecated: use GoesLast and [Record.Faults].
+func (r *Record) IsSound() bool { return !r.GoesLast && StateOf(r) == Sound }
