@@ -13,7 +13,9 @@ import (
 func TestPoolShowsTheResultsOfItsPods(t *testing.T) {
 	t.Parallel()
 	for want, results := range map[string]*wire.PodResults{
-		`results are unknown`: nil,
+		`results are unknown`:  nil,
+		`ns/a +not known yet `: {Votes: 9},
+		`ns/a +none known `:    {BlocksSigned: 1, BlocksLanded: 1},
 		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop it`: {
 			Faults: []string{"lost-block"}, GoesLast: true, SoleKeys: 2, BlocksDue: 4, BlocksAsked: 3, BlocksSigned: 1, Votes: 9, WrongHead: 2,
 		},

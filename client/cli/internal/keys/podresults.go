@@ -31,17 +31,25 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		if r.KeysInUse != nil {
 			inUse = strconv.FormatInt(*r.KeysInUse, 10)
 		}
-		faults := cmp.Or(strings.Join(r.Faults, ", "), "none known")
-		if r.GoesLast {
-			faults += "; goes last"
-		}
-		g.Row(pod.Namespace+"/"+pod.Pod, faults, r.SoleKeys, inUse, partOf(r.BlocksAsked, r.BlocksDue), partOf(r.BlocksLanded, r.BlocksSigned),
-			partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
+		g.Row(pod.Namespace+"/"+pod.Pod, faultsOf(r), r.SoleKeys, inUse, partOf(r.BlocksAsked, r.BlocksDue),
+			partOf(r.BlocksLanded, r.BlocksSigned), partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
-	g.Note("Results begin again when the leader changes.")
+	g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
 		g.Note("No other pod serves a pod's sole keys as well. Before you stop it, make sure that a pod without faults can take them.")
 	}
+}
+
+func faultsOf(r *wire.PodResults) string {
+	none := "not known yet"
+	if r.BlocksLanded > 0 {
+		none = "none known"
+	}
+	faults := cmp.Or(strings.Join(r.Faults, ", "), none)
+	if r.GoesLast {
+		faults += "; goes last"
+	}
+	return faults
 }
 
 func partOf(part, all int64) string {
