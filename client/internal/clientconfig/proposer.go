@@ -39,6 +39,19 @@ var proposerOptions = map[string]proposerNames{
 	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
 }
 
+// These clients have the settings for each key. Those of Nimbus are files.
+var (
+	lighthouseNames = proposerNames{feeRecipient: "suggested_fee_recipient", gasLimit: "gas_limit"}
+	nimbusNames     = proposerNames{feeRecipient: "suggested_fee_recipient.hex", gasLimit: "suggested_gas_limit.json"}
+)
+
+func optionsPath(dir string, remote bool) string {
+	if remote {
+		return filepath.Join(dir, RemoteSignerFile)
+	}
+	return filepath.Join(dir, ProposerFile)
+}
+
 // Write adds the settings to the validator client's files in dir. The folder must already be set up for these keys in the
 // given layout. If remote is true, the folder is set up for the remote signer instead of keystores. Write returns the path
 // of the options file that must be passed to the validator client. The path is empty if the client needs no such file.
@@ -51,10 +64,7 @@ func (p Proposer) Write(dir, layout string, remote bool, keys []validator.Public
 	case layout == "nimbus":
 		changed, err = p.nimbus(dir, keys)
 	default:
-		options = filepath.Join(dir, ProposerFile)
-		if remote {
-			options = filepath.Join(dir, RemoteSignerFile)
-		}
+		options = optionsPath(dir, remote)
 		changed, err = p.options(options, layout)
 	}
 	if err != nil {
@@ -117,7 +127,7 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bo
 			entries[key] = []*yaml.Node{entry}
 		}
 		for _, entry := range entries[key] {
-			p.set(entry, proposerNames{feeRecipient: "suggested_fee_recipient", gasLimit: "gas_limit"})
+			p.set(entry, lighthouseNames)
 		}
 	}
 	return file.write()
@@ -126,10 +136,10 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bo
 func (p Proposer) nimbus(dir string, keys []validator.PublicKey) (changed bool, err error) {
 	files := map[string]string{}
 	if p.FeeRecipient != "" {
-		files["suggested_fee_recipient.hex"] = p.FeeRecipient
+		files[nimbusNames.feeRecipient] = p.FeeRecipient
 	}
 	if p.GasLimit != 0 {
-		files["suggested_gas_limit.json"] = strconv.FormatInt(p.GasLimit, 10)
+		files[nimbusNames.gasLimit] = strconv.FormatInt(p.GasLimit, 10)
 	}
 	var wroteAny atomic.Bool
 	err = diskwork.Each(keys, func(key validator.PublicKey) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -256,7 +255,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
-	settingsWritten, err := f.writeProposer(cmd.OutOrStdout(), set.Allocation)
+	settingsWritten, err := f.writeProposer(cmd, set.Allocation)
 	if err != nil {
 		return err
 	}
@@ -343,7 +342,7 @@ func (p plan) write(ctx context.Context, a *kit.App, dir string, set *client.Key
 }
 
 // writeProposer adds the pool's fee recipient and gas limit to the folder with the keys.
-func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) (changed bool, err error) {
+func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) (changed bool, err error) {
 	keys, err := publicKeys(held.Keys)
 	if err != nil {
 		return false, err
@@ -355,8 +354,11 @@ func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) (change
 		if f.layout == string(keystore.Lodestar) {
 			flag = "--rcConfig"
 		}
-		fmt.Fprintf(w, "start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n",
-			f.layout, flag, file)
+		fmt.Fprintf(cmd.OutOrStdout(),
+			"start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n", f.layout, flag, file)
+	}
+	if err == nil && held.Pool != "" {
+		f.warnOfKept(cmd.ErrOrStderr(), held.Pool, settings, keys)
 	}
 	return changed, err
 }

@@ -60,7 +60,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	m.Close()
-	if _, err := f.writeProposer(cmd.OutOrStdout(), *held); err != nil {
+	if _, err := f.writeProposer(cmd, *held); err != nil {
 		return err
 	}
 	kit.SetResult(cmd, f.result(*held, keystore.Result{}))

@@ -11,7 +11,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -47,6 +49,19 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID st
 	}
 	m.Say(fmt.Sprintf("existing keystores in %s keep their %s; to replace them, stop the validator, move the folder away, "+
 		"and repeat the command with --pod-uid %s", f.out, what, podUID))
+}
+
+// warnOfKept names the settings that the client's files have and the pool lacks. They are not removed, because they can be the
+// operator's own.
+func (f *allocateFlags) warnOfKept(w io.Writer, pool string, settings clientconfig.Proposer, keys []validator.PublicKey) {
+	list, err := settings.Kept(f.out, f.layout, f.remoteSigner, keys)
+	if err != nil {
+		fmt.Fprintf(w, "warning: cannot check the client's files for former settings of the pool: %v\n", err)
+	}
+	for _, kept := range list {
+		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files have %s: "+
+			"unless you want that, remove %s, and restart the validator", pool, kept.Field, strings.Join(kept.Values, ", "), kept.Place)))
+	}
 }
 
 func (f *allocateFlags) heldText(a wire.Allocation) string {
