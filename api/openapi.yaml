@@ -4363,8 +4363,8 @@ components:
       required: [since]
       properties:
         since: {type: string, format: date-time, description: "When the pod joined or the leader changed. All counts begin then."}
-        faults: {type: array, items: {type: string}, description: "no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync."}
-        goesLast: {type: boolean, description: "Its last block was lost, so its requests for blocks wait up to 500 ms for another pod."}
+        faults: {type: array, items: {type: string}, description: "no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync. While blocksLanded is 0, an empty list does not show that the pod can propose."}
+        goesLast: {type: boolean, description: "It lost a block within an hour, or its last two, so its requests for blocks wait up to 500 ms for a pod with no loss or an earlier one."}
         blocksDue: {type: integer, format: int64, description: "Proposals of the keys that it served."}
         blocksAsked: {type: integer, format: int64, description: "Those for which its request was signed or lost the race."}
         blocksSigned: {type: integer, format: int64, description: "Those that were signed for it."}
@@ -4375,7 +4375,7 @@ components:
         wrongTarget: {type: integer, format: int64, description: "Those with a wrong target."}
         wrongHead: {type: integer, format: int64, description: "Those with only a wrong head."}
         keysUnused: {type: integer, format: int64, description: "Keys with which only other pods have attested for four epochs."}
-        soleKeys: {type: integer, format: int64, description: "Keys for which it is the only working pod, or the only one that has no fault and does not go last."}
+        soleKeys: {type: integer, format: int64, description: "Keys for which it is the only working pod, or the only one that has no fault."}
         keysInUse: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "Keys with which it attested in the last whole epoch. Absent if unknown."}
 
     PoolList:

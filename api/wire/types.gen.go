@@ -3823,10 +3823,10 @@ type PodResults struct {
 	// BlocksSigned Those that were signed for it.
 	BlocksSigned int64 `json:"blocksSigned,omitempty,omitzero"`
 
-	// Faults no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync.
+	// Faults no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync. While blocksLanded is 0, an empty list does not show that the pod can propose.
 	Faults []string `json:"faults,omitempty,omitzero"`
 
-	// GoesLast Its last block was lost, so its requests for blocks wait up to 500 ms for another pod.
+	// GoesLast It lost a block within an hour, or its last two, so its requests for blocks wait up to 500 ms for a pod with no loss or an earlier one.
 	GoesLast bool `json:"goesLast,omitempty,omitzero"`
 
 	// KeysInUse Keys with which it attested in the last whole epoch. Absent if unknown.
@@ -3838,7 +3838,7 @@ type PodResults struct {
 	// Since When the pod joined or the leader changed. All counts begin then.
 	Since time.Time `json:"since"`
 
-	// SoleKeys Keys for which it is the only working pod, or the only one that has no fault and does not go last.
+	// SoleKeys Keys for which it is the only working pod, or the only one that has no fault.
 	SoleKeys int64 `json:"soleKeys,omitempty,omitzero"`
 
 	// SyncAsked Those for which it asked.
