@@ -172,4 +172,6 @@ const (
 	watermarksBeginAtGenesis rule = GenesisLevel
 	// A genesis validator that an operator retires does not wait for a pool.
 	retiredGenesisKeysNeedNoPool rule = GenesisLevel
+	// Every pause forgets a pod that is proven stopped, also if it has several pods or reasons, or comes from a restore.
+	pausesForgetStoppedPods rule = GenesisLevel
 )
