@@ -156,7 +156,7 @@ func (s *keySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
 }
 
 // beginAtArrival drops what happened before the cluster had the key. Unless the cluster has generated the key, earlier restores
-// stay, because one of them may have made the cluster forget it.
+// stay, because one of them may have made the cluster forget it. So do the key's own pauses, which name the pods that had it.
 func (s *keySearch) beginAtArrival() {
 	isPause := func(a *fsmpb.Audit) bool { return strings.HasPrefix(a.GetAction(), "signing.") }
 	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool { return !isPause(a) && !strings.HasPrefix(a.GetAction(), "restore.") })
@@ -171,6 +171,7 @@ func (s *keySearch) beginAtArrival() {
 			s.Unlisted = nil
 		}
 	case "key.import", "key.adopt", "key.register", "keys.offer":
-		s.Records = slices.Concat(slices.DeleteFunc(s.Records[:at], isPause), s.Records[at:])
+		isWiderPause := func(a *fsmpb.Audit) bool { return isPause(a) && !strings.Contains(a.GetObject(), s.name) }
+		s.Records = slices.Concat(slices.DeleteFunc(s.Records[:at], isWiderPause), s.Records[at:])
 	}
 }

@@ -45,6 +45,9 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(p), a.GetFence())}
 	}
 	w.quarantine(a, releaseReason{code: c.GetCode(), detail: c.GetDetail(), proof: c.GetProof(), waitMS: c.GetWaitMs()})
+	if a.GetRemote() && w.follows(pausesForgetStoppedPods) {
+		w.confirmFormerHolder(c)
+	}
 	return Result{}
 }
 

@@ -1,39 +1,68 @@
 package fsm
 
 import (
+	"cmp"
+	"encoding/hex"
 	"iter"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // A retired key leaves its allocation, but its pod still has the keystore, and an import can bring the key back. So the key gets a
-// pause that names the pod. The pause has no effect while the key is retired, and survives imports and restores like any other.
+// pause that lists the pod. The pause has no effect while the key is retired, and survives imports and restores like any other. A
+// restore lists pods in the same way (restore_keystores.go).
 //
-// It ends with the quarantine of the pod's allocation. If the pod has no allocation left, nothing watches it, and an operator
-// confirms its stop with a release. A key that is paused for a further reason must be resumed.
+// The end of a pod's quarantine takes the pod off every list. If the pod has no allocation left, nothing watches it, and an
+// operator confirms its stop with a release. A pause ends with its last pod, unless it has a further reason (OutlastsBlock).
 
-// indexFormerHolder has the pauses that end with a pod's quarantine, by that pod.
+// indexFormerHolder has the pauses that list one pod by that pod, and all that list several under severalPods.
 const indexFormerHolder = "former_holder"
 
-func endsWithItsPod(p *fsmpb.Pause) bool {
-	return p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD && !p.GetOutlastsBlock() && len(p.GetPods()) == 1
+// severalPods begins no key of a pod, because a namespace is never empty.
+const severalPods = "\x00"
+
+func listsPods(p *fsmpb.Pause) bool { return len(p.GetPods()) > 0 }
+
+func lists(p *fsmpb.Pause, pod *fsmpb.Pod) bool {
+	return slices.ContainsFunc(p.GetPods(), func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) })
 }
 
+func endsWithItsPods(p *fsmpb.Pause) bool { return listsPods(p) && !p.GetOutlastsBlock() }
+
 func formerHolderKey(p *fsmpb.Pause) []byte {
+	if len(p.GetPods()) > 1 {
+		return append([]byte(severalPods), pauseKey(p.GetTarget())...)
+	}
 	return append(poolPodKey(p.GetPods()[0]), pauseKey(p.GetTarget())...)
 }
 
-// FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a retirement or a restore.
+// FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a retirement or a restore. A key
+// that a restore has discarded has only its public key.
 func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
 		for p := range v.Pauses() {
 			for _, pod := range p.GetPods() {
-				if k := v.PausedKey(p.GetTarget()); k != nil && !yield(k, pod) {
+				pubkey, _ := hex.DecodeString(strings.TrimPrefix(p.GetTarget().GetName(), "0x"))
+				if !yield(cmp.Or(v.Key(pubkey), &fsmpb.Key{Pubkey: pubkey}), pod) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// pausesAwaiting returns the pauses that the stop of a pod changes.
+func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
+	alone := gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
+	withOthers := gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
+	return slices.DeleteFunc(append(alone, withOthers...), func(p *fsmpb.Pause) bool {
+		changes := w.follows(pausesForgetStoppedPods) || endsWithItsPods(p)
+		return !changes || !lists(p, pod)
+	})
 }
 
 // rememberKeystore pauses a key that was just retired, if it can return and its former holder got keystores.
@@ -44,10 +73,10 @@ func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 	w.signing().pauseForPod(KeyTarget(k.GetPubkey()), holder, fsmpb.Pause_BLOCK_RETIRED_IN_POD)
 }
 
-// confirmFormerHolder handles the release of a pod without an allocation. It reports whether that ends pauses for the pod.
+// confirmFormerHolder handles the release of a pod whose keystores are in no allocation. It reports whether a pause awaited that.
 func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 	a := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod(), Uid: c.GetPodUid()}}
-	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR || countWith(w.txn, tablePauses, indexFormerHolder, poolPodKey(a.GetPod())) == 0 {
+	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR || len(w.pausesAwaiting(a.GetPod())) == 0 {
 		return false
 	}
 	w.recordProof(a, releaseReason{proof: c.GetProof(), waitMS: c.GetWaitMs()})
@@ -55,17 +84,19 @@ func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 	return true
 }
 
-// forgetKeystores ends the pauses for the pod of an allocation that has a proof of termination and was just deleted. The proof
-// alone is not enough, because a pod whose lease has expired can take its allocation back without replacing its keystores.
+// forgetKeystores takes the pod of an allocation off all pauses. The allocation has a proof of termination and was just deleted. The
+// proof alone is not enough, because a pod whose lease has expired can take its allocation back without replacing its keystores.
+// An allocation of the remote signer ends while its pod runs, so it shows nothing.
 func (w keyTxn) forgetKeystores(a *fsmpb.Allocation) {
-	if !w.hasRows(tablePauses) {
+	mayStillRun := a.GetRemote() && w.follows(pausesForgetStoppedPods)
+	if mayStillRun || !w.hasRows(tablePauses) {
 		return
 	}
-	pauses := gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(a.GetPod())...))
+	pauses := w.pausesAwaiting(a.GetPod())
 	now := w.meta.GetClusterTimeMs()
 	restOfWait := &fsmpb.ResumeSigning{WaitMs: max(a.GetFreeAtMs(), now) - now}
 	for _, p := range pauses {
-		w.signing().endPause(p, restOfWait, "pod "+podName(a.GetPod())+" was proven to have stopped")
+		w.signing().forgetPod(p, a.GetPod(), restOfWait)
 	}
 	if len(pauses) > 0 {
 		w.endQuarantinesWithoutPod()

@@ -15,7 +15,7 @@ import (
 type stateCopy struct {
 	poolOf      map[string]string
 	pauses      []string
-	former      []string // the names and UIDs of pods that have the keystore of a retired key
+	keystores   []keystore
 	digest      [32]byte
 	bare        [32]byte // the digest without the audit log
 	substance   [32]byte // digest of the audited state; see auditedState
@@ -42,9 +42,7 @@ func look(v *View) *stateCopy {
 	for p := range v.Pauses() {
 		w.pauses = append(w.pauses, TargetName(p.GetTarget()))
 	}
-	for _, pod := range v.FormerHolders() {
-		w.former = append(w.former, podName(pod)+" "+pod.GetUid())
-	}
+	w.keystores = listedKeystores(v)
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
 	w.meta = proto.CloneOf(v.Meta())
 	w.tokens = map[string]*fsmpb.Token{}
@@ -280,6 +278,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 	l.checkStops(t, after)
 	l.checkImports(t, before, after)
 	l.checkRetired(t, before, after)
+	requireKeystoresFollowTheirPods(t, before, c, after)
 	l.checkSpares(t, after)
 	checkRequests(t, after)
 	checkCounts(t, after)
@@ -332,7 +331,8 @@ func (l *ledger) release(t rapid.TB, c *fsmpb.Release, before *stateCopy) {
 	name := c.GetNamespace() + "/" + c.GetPod()
 	h := l.pods[name]
 	holds := h != nil && h.uid == c.GetPodUid()
-	if !holds && c.GetProof().GetKind() == fsmpb.Proof_KIND_OPERATOR && slices.Contains(before.former, name+" "+c.GetPodUid()) {
+	isListed := slices.ContainsFunc(before.keystores, func(k keystore) bool { return k.pod == releasedPod(c) })
+	if !holds && c.GetProof().GetKind() == fsmpb.Proof_KIND_OPERATOR && isListed {
 		return
 	}
 	if h == nil || c.GetFence() == 0 {

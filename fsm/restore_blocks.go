@@ -135,7 +135,7 @@ func outlastingBlock(p *fsmpb.Pause) *fsmpb.Pause {
 
 // endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has just blocked the key's own row.
 func (w restoreTxn) endCarriedPause(pubkey []byte) {
-	if p := w.view().Pause(KeyTarget(pubkey)); hasBlock(p) && !p.GetOutlastsBlock() && !endsWithItsPod(p) {
+	if p := w.view().Pause(KeyTarget(pubkey)); hasBlock(p) && !p.GetOutlastsBlock() && !endsWithItsPods(p) {
 		mustDelete(w.txn, tablePauses, p)
 		w.signing().markPausedKey(p.GetTarget())
 	}

@@ -11,6 +11,9 @@ import (
 // carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod was proven to have stopped, or
 // has the keystore in the restored state too. It runs after the pauses of both states were merged.
 func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
+	if w.follows(pausesForgetStoppedPods) {
+		w.recordCarriedPods(backup)
+	}
 	// Of two pauses for one key only one has stayed, but the pods of both may still run.
 	for _, p := range slices.Concat(gather(backup.Pauses()), gather(old.view().Pauses())) {
 		for _, pod := range p.GetPods() {
@@ -26,6 +29,15 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 			if !stillListed {
 				w.signing().pauseForPod(KeyTarget(pubkey), a.GetPod(), fsmpb.Pause_BLOCK_IN_POD)
 			}
+		}
+	}
+}
+
+// recordCarriedPods records the pauses with pods that came from the discarded state, because its audit records are lost.
+func (w restoreTxn) recordCarriedPods(backup *View) {
+	for _, p := range gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
+		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {
+			w.record("signing.pause", TargetName(p.GetTarget()), p.GetReason())
 		}
 	}
 }

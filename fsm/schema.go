@@ -88,7 +88,7 @@ func schema() *memdb.DBSchema {
 			partial(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
 
 		tablePauses: table(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) },
-			partial(indexFormerHolder, endsWithItsPod, formerHolderKey)),
+			partial(indexFormerHolder, listsPods, formerHolderKey)),
 
 		tableStaging: table(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
 

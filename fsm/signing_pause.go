@@ -215,23 +215,36 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	}
 }
 
+// These texts end the reason that a pause has for each of its pods. The last is the shortest, so it never displaces a further reason.
+const (
+	whenRetired   = "when it was retired"
+	beforeRestore = "before the restore"
+	untilStopped  = "until it stopped"
+)
+
+func keystoreReason(pod *fsmpb.Pod, when string) string {
+	return "had its keystore in pod " + podName(pod) + " (UID " + pod.GetUid() + ") " + when
+}
+
 // pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
 // an import of the key, because the confirmations for those do not name the pod.
 func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fsmpb.Pause_Block) {
 	present := w.view().Pause(key)
-	if slices.ContainsFunc(present.GetPods(), func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) }) {
+	if lists(present, pod) {
 		return
 	}
 	byRestore := block == fsmpb.Pause_BLOCK_IN_POD
-	when := "when it was retired"
+	reason := keystoreReason(pod, whenRetired)
 	if byRestore {
-		when = "before the restore"
+		reason = keystoreReason(pod, beforeRestore)
 	}
-	reason := "had its keystore in pod " + podName(pod) + " (UID " + pod.GetUid() + ") " + when
 	p := &fsmpb.Pause{Target: key, WallMs: w.cmd.GetWallMs(), OutlastsBlock: byRestore}
 	if present != nil {
 		reason += "; also: " + present.GetReason()
 		p = outlastingBlock(present)
+	}
+	if w.follows(pausesForgetStoppedPods) {
+		p.OutlastsBlock = present != nil && !endsWithItsPods(present)
 	}
 	p.Cause = fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
 	p.Block = cmp.Or(p.GetBlock(), block)
@@ -242,6 +255,25 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	if w.follows(recordsListKeys) {
 		w.record("signing.pause", TargetName(key), p.GetReason())
 	}
+}
+
+// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the wait of c in either case, because
+// the pause may end earlier than that wait.
+func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeSigning) {
+	if endsWithItsPods(old) && len(old.GetPods()) == 1 {
+		w.endPause(old, c, "pod "+podName(pod)+" was proven to have stopped")
+		return
+	}
+	p := proto.CloneOf(old)
+	p.Pods = slices.DeleteFunc(p.Pods, func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) })
+	for _, when := range []string{whenRetired, beforeRestore} {
+		p.Reason = strings.ReplaceAll(p.GetReason(), keystoreReason(pod, when), keystoreReason(pod, untilStopped))
+	}
+	mustInsert(w.txn, tablePauses, p)
+	if k := w.view().PausedKey(p.GetTarget()); k != nil {
+		w.keys().confirmStoppedElsewhere(copyKey(k), c)
+	}
+	w.record("signing.pause", TargetName(p.GetTarget()), p.GetReason())
 }
 
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]

@@ -53,7 +53,7 @@ type depositTxn struct{ *entryTxn }
 // signingTxn decides the remote signer's signatures, and has the signing histories and the pauses. It offers:
 //
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and rememberRemote.
-//   - Pauses: pause, pauseOnSlashing, pauseForPod, endPause, and a key's mark of its own pause (hasOwnPause, markPausedKey,
+//   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause (hasOwnPause, markPausedKey,
 //     markPausedKeys).
 //   - Histories: signingHistory.
 //   - To restores: rewindHistories and resumeRemote.
