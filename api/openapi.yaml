@@ -5281,6 +5281,10 @@ components:
         more: {type: integer, description: "Pauses that are not listed."}
         keystoreKeys: {type: integer, description: "After a pause: keys of its targets that are not stopped, because pods have their keystores."}
         keystorePods: {type: array, items: {type: string}, description: "Up to 20 of these pods."}
+        podsWithKeystores:
+          type: array
+          items: {$ref: "#/components/schemas/PodWithPausedKeys"}
+          description: "Up to 20 of these pods with their UIDs, which a release needs."
     StakeOperation:
       type: object
       additionalProperties: false

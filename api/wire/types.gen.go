@@ -3717,6 +3717,9 @@ type Pauses struct {
 
 	// Pauses Up to 1,000, the widest scope first.
 	Pauses []Pause `json:"pauses"`
+
+	// PodsWithKeystores Up to 20 of these pods with their UIDs, which a release needs.
+	PodsWithKeystores []PodWithPausedKeys `json:"podsWithKeystores,omitempty,omitzero"`
 }
 
 // PendingAllocation defines model for PendingAllocation.
