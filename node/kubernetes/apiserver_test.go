@@ -42,7 +42,7 @@ func TestReview(t *testing.T) {
 	require.NoError(t, err, "what Kubernetes makes is what we look for")
 	require.WithinDuration(t, time.Now().Add(10*time.Minute), expires, time.Minute)
 
-	_, err = r.Review(t.Context(), "keysteward-probe")
+	_, err = r.Review(t.Context(), "")
 	require.ErrorIs(t, err, podtoken.ErrRefused, "a probe gets an answer")
 
 	gone := k.PodToken("staging", "web-1", k.CreatePod("staging", "web-1"), audience)

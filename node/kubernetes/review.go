@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -55,6 +56,7 @@ const serviceAccountPrefix = "system:serviceaccount:"
 // file that the kubeconfig refers to. Only a change of the server address requires a restart.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	var first *rest.Config
+	token := new(atomic.Pointer[string])
 	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
 		config, err := readConfig(source, files)
 		if err != nil {
@@ -66,14 +68,34 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 		}
 		config.Dial = redial.New(net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
 		transport, err := rest.TransportFor(config)
-		return idleCloser{transport}, err
+		if err != nil {
+			return nil, err
+		}
+		token.Store(&config.BearerToken)
+		return idleCloser{transport}, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrConfig, source, err)
 	}
 	server, _, _ := rest.DefaultServerUrlFor(first) // The URL's scheme can depend on the TLS settings.
 	// QPS -1 turns off client-go's rate limit, because the callers have their own limits.
-	return &rest.Config{Host: server.String(), Transport: transport, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward"}, nil
+	return &rest.Config{
+		Host: server.String(), Transport: tokenTransport{transport, token}, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward",
+	}, nil
+}
+
+// tokenTransport is a transport with the token that it last loaded. That is empty for a client certificate or a credential plugin.
+type tokenTransport struct {
+	reload.Transport
+
+	token *atomic.Pointer[string]
+}
+
+func ownToken(config *rest.Config) string {
+	if t, ok := config.Transport.(tokenTransport); ok {
+		return *t.token.Load()
+	}
+	return config.BearerToken
 }
 
 func readConfig(source string, files *reload.Files) (config *rest.Config, err error) {
@@ -116,6 +138,7 @@ func requireTLS(config *rest.Config) error {
 // Reviewer verifies pod tokens by Kubernetes' TokenReview (authentication.k8s.io/v1). It caches
 // nothing.
 type Reviewer struct {
+	config   *rest.Config
 	reviews  *kubeclient.Reviews
 	audience string
 	log      *slog.Logger
@@ -130,12 +153,13 @@ func NewReviewer(config *rest.Config, audience string, log *slog.Logger) (*Revie
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	return &Reviewer{reviews: reviews, audience: audience, log: log, logLimit: rate.NewLimiter(rate.Every(10*time.Second), 1)}, nil
+	logLimit := rate.NewLimiter(rate.Every(10*time.Second), 1)
+	return &Reviewer{config: config, reviews: reviews, audience: audience, log: log, logLimit: logLimit}, nil
 }
 
 // Review implements [podtoken.Reviewer].
 func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, error) {
-	status, err := r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token, Audiences: []string{r.audience}})
+	status, err := r.ask(ctx, token)
 	if err != nil {
 		if r.logLimit.Allow() {
 			r.log.Warn("TokenReview failed: pods can only keep what they have", "error", errorText(err))
@@ -143,6 +167,26 @@ func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, erro
 		return podtoken.Pod{}, fmt.Errorf("%w: TokenReview failed: %s", podtoken.ErrUnavailable, errorText(err))
 	}
 	return r.podOf(status)
+}
+
+func (r *Reviewer) ask(ctx context.Context, token string) (authentication.TokenReviewStatus, error) {
+	if token == "" {
+		return authentication.TokenReviewStatus{}, r.probe(ctx)
+	}
+	return r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token, Audiences: []string{r.audience}})
+}
+
+// probe checks that reviews work. The API server passes each token that it cannot verify to its webhooks, which can hang while the
+// tokens of pods are reviewed at once. So the probe sends this node's own token, for the API server's audience.
+//
+// A node without a token sends none. The API server calls that a bad request, after it has checked credential and permission.
+func (r *Reviewer) probe(ctx context.Context) error {
+	token := ownToken(r.config)
+	_, err := r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token})
+	if token == "" && apierrors.IsBadRequest(err) {
+		return nil
+	}
+	return err
 }
 
 // PublicKeys fetches the keys that verify service-account tokens. It is a [podtoken.KeySource]. By default, Kubernetes lets

@@ -14,8 +14,6 @@ const (
 	// A probe is sent if no review has ended for probeAfter, or during an outage for probeAgainAfter.
 	probeAfter      = 20 * time.Second
 	probeAgainAfter = 2 * time.Second
-	// probeToken is rejected by Kubernetes, which shows that reviews work.
-	probeToken = "keysteward-probe"
 	// maxFailures is how many answered reviews in a row end any outage.
 	maxFailures = 5
 	// unusedAfter is longer than an epoch, in which every validator signs.
@@ -63,7 +61,7 @@ func (c *Cache) Probe(ctx context.Context) {
 	for pause := probeAfter; sleep.For(ctx, pause) == nil; pause = probeAgainAfter {
 		if c.probeIsDue() {
 			brief, cancel := context.WithTimeout(ctx, reviewTimeout)
-			_, _ = c.review(brief, probeToken)
+			_, _ = c.review(brief, "")
 			cancel()
 		}
 	}

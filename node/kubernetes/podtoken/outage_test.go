@@ -18,8 +18,9 @@ func TestOutageBeginsAndEndsWithoutPods(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var hangs atomic.Bool
-		cache := NewCache(&reviews{result: func(ctx context.Context, _ string) (Pod, error) {
-			if !hangs.Load() {
+		cache := NewCache(&reviews{result: func(ctx context.Context, token string) (Pod, error) {
+			// A token that Kubernetes has not issued waits for a login webhook.
+			if !hangs.Load() && token == "" {
 				return Pod{}, ErrRefused
 			}
 			<-ctx.Done()

@@ -23,6 +23,6 @@ var (
 
 // Reviewer verifies pod tokens. Errors wrap [ErrRefused] or [ErrUnavailable].
 type Reviewer interface {
-	// Review returns the pod to which the token is bound.
+	// Review returns the pod to which the token is bound. [Cache.Probe] passes the empty token, which is rejected if reviews work.
 	Review(ctx context.Context, token string) (Pod, error)
 }
