@@ -86,6 +86,20 @@ func (s *snapshot) confirmationItems() (items []item) {
 	return items
 }
 
+// adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a beacon node is syncing.
+func (s *snapshot) adviceOnSyncing() string {
+	for _, r := range s.signers() {
+		for _, v := range r.Views {
+			if v.State == beacon.ViewSyncing {
+				return " Beacon node " + v.Host + " counts as against while it or its execution client catches up, because one that " +
+					"rejects an invalid chain looks the same. Wait until it has caught up. If its logs show that it rejects no block, " +
+					"you can instead replace it in --beacon-api, and restart the members one by one."
+			}
+		}
+	}
+	return ""
+}
+
 func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 	if d := r.Unconfirmed; d.Count > 0 {
 		items = append(items, item{

@@ -151,7 +151,8 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if r.Reason == "unconfirmed" {
 			it.kind = attention.AttestationRefused
 			it.title = it.object + " asks for attestations that the beacon nodes do not confirm"
-			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake."
+			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake." +
+				s.adviceOnSyncing()
 		}
 		items = append(items, it)
 	}

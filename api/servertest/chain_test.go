@@ -108,7 +108,12 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		require.Regexp(h, `(?s)2 of 3, enforce.*Agrees.*Silent.*Differs`, h.pageText("/ui/overview", bearing(h.tokens[access.RoleOperator])))
 		require.Empty(h, h.overview(h.limited(access.RoleViewer, []string{"ns"}, nil)).Confirmations)
 
-		confirmation.Views = confirmation.Views[:2]
+		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSyncing}}
+		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
+			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is syncing", Count: 1, First: now, Last: now},
+		}})
+		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up", h.needs("attestation-refused")[0].Action)
+
 		report(overview.Report{Confirmation: confirmation})
 		h.needs("")
 	})

@@ -46,7 +46,7 @@ func (n *Node) head() uint64 { return n.HeadSlot - min(n.Lag, n.HeadSlot) }
 
 func (n *Node) syncStatus(Request) Answer {
 	return answerf(`{"data":{"head_slot":"%d","sync_distance":"0","is_syncing":%t,"is_optimistic":%t,"el_offline":%t}}`,
-		n.head(), n.Syncing, n.Optimistic, n.ExecutionOffline)
+		n.head(), n.Syncing || n.ExecutionOffline, n.Optimistic || n.ExecutionOffline, n.ExecutionOffline)
 }
 
 func (n *Node) depositContract(Request) Answer {

@@ -64,12 +64,12 @@ func (c *Client) SyncedHead(ctx context.Context) (uint64, error) {
 	switch d := syncing.Data; {
 	case d.IsSyncing == nil:
 		return 0, fmt.Errorf("%w: its response does not say whether it is syncing", ErrSyncing)
+	case d.ELOffline: // It comes first, because such a node soon reports that it is syncing or optimistic too.
+		return 0, ErrExecutionOffline
 	case *d.IsSyncing:
 		return 0, fmt.Errorf("%w: it is syncing", ErrSyncing)
 	case d.IsOptimistic:
 		return 0, fmt.Errorf("%w, because its execution client has not verified the head", ErrOptimistic)
-	case d.ELOffline:
-		return 0, ErrExecutionOffline
 	}
 	return uint64(syncing.Data.HeadSlot), nil
 }

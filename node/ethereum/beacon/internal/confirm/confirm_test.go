@@ -254,10 +254,10 @@ func TestSilentBeaconNodeIsNotWaitedForUntilItHasAnswered(t *testing.T) {
 
 func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
 	t.Parallel()
-	for _, dissent := range []string{right, isSyncing} {
-		withJury(t, twoOfThree, []string{wrong, dissent, isDown}, func(j *jury) {
+	for _, tc := range []struct{ dissent, silence string }{{right, isDown}, {right, isOffline}, {isSyncing, isDown}, {isSyncing, isOffline}} {
+		withJury(t, twoOfThree, []string{wrong, tc.dissent, isDown}, func(j *jury) {
 			j.requireError(wrong, ErrUnconfirmed)
-			j.become(wrong, isDown, isDown)
+			j.become(wrong, tc.silence, isDown)
 			j.goTo(15, 5)
 			j.requireError(wrong, ErrUnconfirmed)
 			j.become(wrong, wrong, isDown)
@@ -267,6 +267,25 @@ func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
 			j.requireSigned(wrong, 0)
 		})
 	}
+}
+
+func TestBeaconNodeIsSilentWithoutItsExecutionClientAndAgainstWhileThatCatchesUp(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{2, Enforce}, []string{right, right}, func(j *jury) {
+		j.requireSigned(right, 0)
+		j.become(right, isOffline)
+		j.goTo(12, 5)
+		j.requireSigned(right, 0)
+		require.Equal(j.t, []string{ViewAgrees, ViewSilent}, j.states())
+		j.become(right, isSyncing)
+		j.goTo(14, 5)
+		_, err := j.vote(right)
+		require.ErrorIs(j.t, err, ErrUnconfirmed)
+		require.ErrorContains(j.t, err, " is syncing")
+		j.become(right, right)
+		j.goTo(15, 5)
+		j.requireSigned(right, 0)
+	})
 }
 
 func TestBeaconNodesThatBeginToSyncTogetherAreSilent(t *testing.T) {
