@@ -99,6 +99,11 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 		it.title = "A restored key may run elsewhere"
 		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.action
 	}
+	wasForPods := p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD || p.GetBlock() == fsmpb.Pause_BLOCK_IN_POD
+	if wasForPods && len(p.GetPods()) == 0 {
+		it.title = "A key stays paused after its former pod has stopped"
+		it.action = "The pause may have a further reason. Resume once that has ended. If the key runs elsewhere, it is slashed."
+	}
 	return it
 }
 

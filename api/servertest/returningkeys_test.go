@@ -79,6 +79,23 @@ func TestOnlyItsOwnerConfirmsTheStopOfAFormerHolder(t *testing.T) {
 	require.Contains(t, events.Body.String(), "had its keystore in pod default/web-0")
 }
 
+func TestPauseNamesAFormerHolderOnlyUntilItHasStopped(t *testing.T) {
+	t.Parallel()
+	h, secret := withKeystoreInPod(t)
+	h.pause(`{"keys":["` + secret.PublicKey().String() + `"]}`)
+	h.retireByForce(secret)
+	h.imports(secret)
+	running := []wire.PodWithPausedKeys{{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1}}
+	require.Equal(t, running, read[wire.Pauses](t, h.pause(`{"all":true}`)).PodsWithKeystores)
+
+	h.admin(http.MethodDelete, "/v1/allocations/default/web-0?fence=0&confirmStopped=true&podUid=u", "", http.StatusNoContent)
+	require.Zero(t, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
+	require.NotZero(t, h.key(secret).Pause)
+	require.True(t, slices.ContainsFunc(h.overview().Attention.Items, func(it wire.AttentionItem) bool {
+		return it.Title == "A key stays paused after its former pod has stopped"
+	}))
+}
+
 func TestKeyReturnsToItsFormerPool(t *testing.T) {
 	t.Parallel()
 	h, secret := withKeystoreInPod(t)

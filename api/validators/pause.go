@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -181,40 +182,75 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 	}
 	view := c.Node().View()
 	answer := pauses(c, view)
-	answer.KeystoreKeys, answer.KeystorePods = Unstoppable(view, targets...)
+	answer.KeystoreKeys, answer.PodsWithKeystores = PodsWithKeystores(view, targets...)
+	answer.KeystorePods = namesOfPods(answer.PodsWithKeystores)
 	return httpserver.OK(answer), nil
 }
 
-// Unstoppable counts the keys that would keep signing if the targets were paused. These are the keys for which a pod may
-// still have a keystore, and so does not need the remote signer. Unstoppable also returns the names of some of these pods.
+// Unstoppable is like [PodsWithKeystores], but returns only the names of the pods.
+//
+// Deprecated: Use [PodsWithKeystores], because a name also fits the pod's successor.
 func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
+	keys, withUIDs := PodsWithKeystores(view, targets...)
+	return keys, namesOfPods(withUIDs)
+}
+
+func namesOfPods(pods []wire.PodWithPausedKeys) (names []string) {
+	for _, p := range pods {
+		if name := p.Namespace + "/" + p.Pod; !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// PodsWithKeystores counts the keys that would keep signing if the targets were paused. These are the keys for which a pod may
+// still have a keystore, and so does not need the remote signer. It also returns some of these pods.
+func PodsWithKeystores(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []wire.PodWithPausedKeys) {
 	const maxNamed = 20
 	named := make(map[string]bool, len(targets))
 	for _, t := range targets {
 		named[fsm.TargetName(t)] = true
 	}
 	isNamed := func(t *fsmpb.PauseTarget) bool { return named[fsm.TargetName(t)] }
-	add := func(k *fsmpb.Key, pod *fsmpb.Pod) {
+	for k, pod := range keystoresInPods(view) {
 		if !slices.ContainsFunc(view.TargetsOf(pod, k), isNamed) {
-			return
-		}
-		keys++
-		if name := fsm.PodTarget(pod).GetName(); len(pods) < maxNamed && !slices.Contains(pods, name) {
-			pods = append(pods, name)
-		}
-	}
-	for k, pod := range view.FormerHolders() {
-		add(k, pod)
-	}
-	for a := range view.Allocations() {
-		if a.GetRemote() || a.GetProof() != nil {
 			continue
 		}
-		for _, pubkey := range a.GetKeys() {
-			add(view.Key(pubkey), a.GetPod())
+		keys++
+		at := slices.IndexFunc(pods, func(p wire.PodWithPausedKeys) bool {
+			return p.Namespace == pod.GetNamespace() && p.Pod == pod.GetName() && p.PodUID == pod.GetUid()
+		})
+		if at >= 0 {
+			pods[at].Keys++
+		} else if len(pods) < maxNamed {
+			pods = append(pods, wire.PodWithPausedKeys{Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUID: pod.GetUid(), Keys: 1})
 		}
 	}
 	return keys, pods
+}
+
+// keystoresInPods iterates over the keys whose keystore a pod has, unless that pod is proven to have stopped.
+func keystoresInPods(view *fsm.View) iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
+	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
+		for k, pod := range view.FormerHolders() {
+			a := view.Allocation(pod.GetNamespace(), pod.GetName())
+			stopped := a.GetPod().GetUid() == pod.GetUid() && a.GetProof() != nil && !a.GetRemote()
+			if !stopped && !yield(k, pod) {
+				return
+			}
+		}
+		for a := range view.Allocations() {
+			if a.GetRemote() || a.GetProof() != nil {
+				continue
+			}
+			for _, pubkey := range a.GetKeys() {
+				if !yield(view.Key(pubkey), a.GetPod()) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (httpserver.Answer, error) {

@@ -31,7 +31,7 @@ func TestPauseAndResume(t *testing.T) {
 	require.Zero(t, sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "b"), "b", "2", "teku")...).code)
 	got := sh.run(t, "pause", "--pool", "default", "--reason", "x")
 	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "cannot stop 2 keys in keystores: stop the pods that have them, such as default/b")
+	require.Contains(t, got.err, "cannot stop 2 keys in keystores: stop the pods that have them, such as default/b (UID ")
 	require.Contains(t, sh.prints(t, "pause --list"), "paused: pool default")
 }
 
@@ -95,4 +95,18 @@ func TestNotesLeaveTheStatusHealthy(t *testing.T) {
 	t.Parallel()
 	sh := at(withOverviews(t, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}, Notes: []string{"A cap is 0."}}))
 	require.Regexp(t, `(?s)^Healthy.*Note: A cap is 0`, sh.prints(t, "status"))
+}
+
+func TestPauseSucceedsOnceTheHolderOfARetiredKeyHasStopped(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.RaiseFeatureLevel()
+	sh := at(cluster)
+	require.Zero(t, sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "a"), "a", "2", "teku", "--pod-uid", "first")...).code)
+	key := cluster.Key(0).PublicKey().String()
+	sh.rejects(t, "pause --reason leaked "+key, ExitFailure, "default/a (UID first)")
+	require.Zero(t, sh.run(t, "keys", "retire", key, "--force", "--reason", "leaked").code)
+	sh.rejects(t, "pause --all --reason emergency", ExitFailure, "such as default/a (UID first); if one has already stopped")
+	sh.prints(t, "release --pod a --pod-uid first --confirm-stopped")
+	require.Contains(t, sh.prints(t, "pause --all --reason emergency"), "paused: key "+key)
 }

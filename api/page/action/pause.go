@@ -58,9 +58,10 @@ func pause(r Request) (*Dialog, error) {
 	}
 	text := "The remote signer refuses every further block and attestation, and no pod gets keystores. " +
 		"The validators miss their duties until you resume."
-	keys, pods := validators.Unstoppable(r.View, t)
+	keys, pods := validators.PodsWithKeystores(r.View, t)
 	if keys > 0 {
-		text += fmt.Sprintf(" This cannot stop %s in keystores: stop the pods that have them, such as %s.", format.Plural(keys, "key"), pods[0])
+		text += fmt.Sprintf(" This cannot stop %s in keystores: stop the pods that have them, such as %s/%s (UID %s).",
+			format.Plural(keys, "key"), pods[0].Namespace, pods[0].Pod, pods[0].PodUID)
 	}
 	return &Dialog{
 		Title: "Pause signing for " + targetTitle(t), Text: text, Button: "Pause signing", Reason: true,

@@ -144,6 +144,7 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		sum.More = answer.More
 		sum.KeystoreKeys += answer.KeystoreKeys
 		sum.KeystorePods = append(sum.KeystorePods, answer.KeystorePods...)
+		sum.PodsWithKeystores = addPods(sum.PodsWithKeystores, answer.PodsWithKeystores)
 	}
 	kit.SetResult(cmd, &sum)
 	if !f.Quiet {
@@ -153,10 +154,39 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		slices.Sort(sum.KeystorePods)
 		sum.KeystorePods = slices.Compact(sum.KeystorePods)
 		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s; "+
-			"if one has already stopped, run keysteward release --confirm-stopped for it",
-			format.Plural(sum.KeystoreKeys, "key"), strings.Join(sum.KeystorePods, ", "))
+			"if one has already stopped, run keysteward release --confirm-stopped -n NAMESPACE --pod NAME --pod-uid UID",
+			format.Plural(sum.KeystoreKeys, "key"), unstoppedPods(sum))
 	}
 	return nil
+}
+
+// addPods adds the pods of one answer to those of earlier ones.
+func addPods(sum, pods []wire.PodWithPausedKeys) []wire.PodWithPausedKeys {
+	for _, p := range pods {
+		at := slices.IndexFunc(sum, func(q wire.PodWithPausedKeys) bool { return podWithUID(q) == podWithUID(p) })
+		if at >= 0 {
+			sum[at].Keys += p.Keys
+		} else {
+			sum = append(sum, p)
+		}
+	}
+	return sum
+}
+
+func podWithUID(p wire.PodWithPausedKeys) string {
+	return fmt.Sprintf("%s/%s (UID %s)", p.Namespace, p.Pod, p.PodUID)
+}
+
+// unstoppedPods names the pods that have keystores. A server before 0.9.0 sends no UIDs.
+func unstoppedPods(answer wire.Pauses) string {
+	if len(answer.PodsWithKeystores) == 0 {
+		return strings.Join(answer.KeystorePods, ", ")
+	}
+	var names []string
+	for _, p := range answer.PodsWithKeystores {
+		names = append(names, podWithUID(p))
+	}
+	return strings.Join(names, ", ")
 }
 
 func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
