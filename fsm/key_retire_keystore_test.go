@@ -121,7 +121,8 @@ func TestHistoryOfAdoptedKeyNamesItsPodAfterEachRestore(t *testing.T) {
 		require.Equal(t, key, former[0].GetPubkey())
 
 		r.ok(search(0, 1, true, 0))
-		require.Equal(t, []string{"restore.finish " + r.View().Meta().GetClusterId(), "signing.pause key K", "key.adopt K"}, r.recordsOfKey(key, 0))
+		restore := "restore.finish " + r.View().Meta().GetClusterId()
+		require.Equal(t, []string{restore, "signing.pause key K", "key.adopt K"}, r.recordsOfKey(key, 0))
 		require.Contains(t, r.View().RecordsOfKey(r.View().Key(key)).Records[1].GetDetail(), "pod ns/a (UID 1)")
 	}
 }

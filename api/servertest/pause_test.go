@@ -64,6 +64,19 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	require.Len(t, h.needs("signing-paused"), 1, "the pod stays paused")
 }
 
+func TestPauseDoesNotNameAFormerHolderInQuarantineWithProof(t *testing.T) {
+	t.Parallel()
+	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Hour })
+	key := h.held("files", "u2", 2).Keys[0]
+	h.admin(http.MethodPost, "/v1/keys/"+key+"/retire", `{"reason":"leaked","force":true}`, http.StatusOK)
+	require.Equal(t, 2, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
+	fence := h.node.View().Allocation("default", "files").GetFence()
+	release := fmt.Sprint("/v1/allocations/default/files?confirmStopped=true&podUid=u2&fence=", fence)
+	h.admin(http.MethodDelete, release, "", http.StatusNoContent)
+	require.NotEmpty(t, h.node.View().Pause(fsm.KeyTarget(unhex(t, key))).GetPods())
+	require.Zero(t, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
+}
+
 func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
