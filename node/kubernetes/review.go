@@ -140,6 +140,7 @@ func requireTLS(config *rest.Config) error {
 type Reviewer struct {
 	config   *rest.Config
 	reviews  *kubeclient.Reviews
+	probes   *kubeclient.Reviews
 	audience string
 	log      *slog.Logger
 	// logLimit limits how often failed reviews are logged.
@@ -153,8 +154,15 @@ func NewReviewer(config *rest.Config, audience string, log *slog.Logger) (*Revie
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	// Probes are too rare to need protobuf.
+	inJSON := *config
+	inJSON.ContentType = "application/json"
+	probes, err := kubeclient.NewReviews(&inJSON)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
 	logLimit := rate.NewLimiter(rate.Every(10*time.Second), 1)
-	return &Reviewer{config: config, reviews: reviews, audience: audience, log: log, logLimit: logLimit}, nil
+	return &Reviewer{config: config, reviews: reviews, probes: probes, audience: audience, log: log, logLimit: logLimit}, nil
 }
 
 // Review implements [podtoken.Reviewer].
@@ -182,7 +190,7 @@ func (r *Reviewer) ask(ctx context.Context, token string) (authentication.TokenR
 // A node without a token sends none. The API server calls that a bad request, after it has checked credential and permission.
 func (r *Reviewer) probe(ctx context.Context) error {
 	token := ownToken(r.config)
-	_, err := r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token})
+	_, err := r.probes.Token(ctx, authentication.TokenReviewSpec{Token: token})
 	if token == "" && apierrors.IsBadRequest(err) {
 		return nil
 	}
