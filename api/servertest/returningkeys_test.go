@@ -82,7 +82,7 @@ func TestOnlyItsOwnerConfirmsTheStopOfAFormerHolder(t *testing.T) {
 func TestPauseNamesAFormerHolderOnlyUntilItHasStopped(t *testing.T) {
 	t.Parallel()
 	h, secret := withKeystoreInPod(t)
-	h.pause(`{"keys":["` + secret.PublicKey().String() + `"]}`)
+	require.Equal(t, http.StatusOK, h.pause(`{"pubkeys":["`+secret.PublicKey().String()+`"]}`).Code)
 	h.retireByForce(secret)
 	h.imports(secret)
 	running := []wire.PodWithPausedKeys{{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1}}
@@ -90,7 +90,7 @@ func TestPauseNamesAFormerHolderOnlyUntilItHasStopped(t *testing.T) {
 
 	h.admin(http.MethodDelete, "/v1/allocations/default/web-0?fence=0&confirmStopped=true&podUid=u", "", http.StatusNoContent)
 	require.Zero(t, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
-	require.NotZero(t, h.key(secret).Pause)
+	require.Contains(t, h.key(secret).Pause.Reason, "until it stopped; also: migration")
 	require.True(t, slices.ContainsFunc(h.overview().Attention.Items, func(it wire.AttentionItem) bool {
 		return it.Title == "A key stays paused after its former pod has stopped"
 	}))

@@ -189,7 +189,7 @@ func (r *Reviewer) ask(ctx context.Context, token string) (authentication.TokenR
 //
 // A node without a token sends none. The API server calls that a bad request, after it has checked credential and permission.
 func (r *Reviewer) probe(ctx context.Context) error {
-	token := ownToken(r.config)
+	token := strings.TrimSpace(ownToken(r.config)) // A token file can end in a newline.
 	_, err := r.probes.Token(ctx, authentication.TokenReviewSpec{Token: token})
 	if token == "" && apierrors.IsBadRequest(err) {
 		return nil
