@@ -1972,7 +1972,8 @@ paths:
         Replaces the record. Members whose flags contradict it sign, pay and hand out nothing.
         A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
-        Needs feature level 9. Roles: admin.
+        `genesisTime` alone replaces only that time. Without it, the same network keeps its recorded time.
+        Needs feature level 9, and 11 for `genesisTime`. Roles: admin.
       requestBody:
         required: true
         content:
@@ -5237,6 +5238,11 @@ components:
         fence: {type: integer, format: int64, minimum: 1, description: Fencing token of the key.}
         withoutDeposit: {type: boolean, description: Allocate an imported key even if no deposit is found for it.}
         withoutChainCheck: {type: boolean, description: Do not wait until the chain shows two epochs without activity.}
+        named:
+          type: boolean
+          description: |
+            The operator chose this very key, and not all adopted keys. Only then does an adopted key skip the check
+            for activity before genesis, as an imported one does: the others can belong to teams that share the mnemonic.
     PauseTargets:
       type: object
       additionalProperties: false
@@ -5583,6 +5589,7 @@ components:
       properties:
         chainId: {type: integer, format: int64, description: Known from the funding accounts.}
         genesisValidatorsRoot: {type: string, description: "0x and 64 hex digits. Known from the first signed block or attestation."}
+        genesisTime: {type: integer, format: int64, description: "Unix seconds. Known from a beacon node, on a custom network only."}
     Transfer:
       type: object
       additionalProperties: false
@@ -6319,6 +6326,7 @@ components:
         scheduledForks: {type: array, items: {$ref: "#/components/schemas/Fork"}, description: "Those of the next 14 days."}
         finalizedEpoch: {type: integer, format: int64, description: "Absent if it was not read within four epochs."}
         notFinalizing: {type: boolean, description: "The chain is in an inactivity leak."}
+        startsAt: {type: string, format: date-time, description: "The genesis time, while it is still to come. It needs no beacon node."}
     Fork:
       type: object
       additionalProperties: false

@@ -104,6 +104,7 @@ var onRecord = map[protoreflect.Name]string{
 
 	"tick":               "time passes; what it ends is recorded",
 	"set_deposit_status": "a leader's view of why deposits wait, for people",
+	"observe_genesis":    "a leader's view of the beacon chain; a correction is set_network",
 	"see_final":          "a leader's view of the chain",
 	"observe_validators": "a leader's view of the beacon chain; what follows from it is retire_keys",
 }

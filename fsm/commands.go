@@ -30,6 +30,7 @@ var commands = commandTable(
 	row(clusterTxn.checkpoint, RestoreLevel, duringRestore, nil),
 	row(clusterTxn.recordAct, RestoreLevel, duringRestore, nil),
 	row(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject { return subject{"network.set", ""} }),
+	row(clusterTxn.observeGenesis, GenesisLevel, duringRestore, nil),
 
 	// Encryption and access
 	row(sealTxn.installKeyring, baseLevel, duringRestore, nil),

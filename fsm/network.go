@@ -11,14 +11,14 @@ import (
 )
 
 // Deposits and signing histories mean something on one network only, so the network belongs to the data. It is known from results, and
-// never from a member's flags alone: the chain ID from the funding accounts, and the genesis validators root from the first block or
-// attestation that was allowed. Only an admin's SetNetwork changes what is known.
+// never from a member's flags alone: the chain ID from the funding accounts, the genesis validators root from the first block or
+// attestation that was allowed, and the genesis time from a beacon node. Only an admin's SetNetwork changes what is known. A restore
+// brings the backup's record, which describes the backup's data.
 
 // Network returns the network to which the data belongs. A field is unset if it is unknown. So is the chain ID if there are funding
 // accounts on several chains, which versions up to 0.6.0 allowed.
 func (v *View) Network() *fsmpb.Network {
-	recorded := v.Meta().GetNetwork()
-	n := &fsmpb.Network{ChainId: recorded.GetChainId(), GenesisValidatorsRoot: recorded.GetGenesisValidatorsRoot()}
+	n := copyNetwork(v.Meta().GetNetwork())
 	if n.GetChainId() != 0 {
 		return n
 	}
@@ -32,6 +32,10 @@ func (v *View) Network() *fsmpb.Network {
 	return n
 }
 
+func copyNetwork(n *fsmpb.Network) *fsmpb.Network {
+	return &fsmpb.Network{ChainId: n.GetChainId(), GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(), GenesisTime: n.GetGenesisTime()}
+}
+
 // Contradicts reports whether the data belongs to another network than the given one. What either side does not know is no
 // contradiction.
 func (v *View) Contradicts(given *fsmpb.Network) bool {
@@ -40,6 +44,8 @@ func (v *View) Contradicts(given *fsmpb.Network) bool {
 		return true
 	}
 	switch {
+	case timesDiffer(recorded.GetGenesisTime(), given.GetGenesisTime()):
+		return true
 	case given.GetChainId() == 0:
 		return false
 	case recorded.GetChainId() != 0:
@@ -57,6 +63,8 @@ func (v *View) Contradicts(given *fsmpb.Network) bool {
 
 func rootsDiffer(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && !bytes.Equal(a, b) }
 
+func timesDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
+
 // DescribeNetwork names what is known of a network. The text is part of audit records, so it must never change.
 func DescribeNetwork(n *fsmpb.Network) string {
 	var parts []string
@@ -65,6 +73,9 @@ func DescribeNetwork(n *fsmpb.Network) string {
 	}
 	if root := n.GetGenesisValidatorsRoot(); len(root) > 0 {
 		parts = append(parts, fmt.Sprintf("genesis validators root 0x%x", root))
+	}
+	if seconds := n.GetGenesisTime(); seconds != 0 {
+		parts = append(parts, fmt.Sprintf("genesis time %d", seconds))
 	}
 	if len(parts) == 0 {
 		return "an unknown network"
@@ -76,15 +87,38 @@ func DescribeNetwork(n *fsmpb.Network) string {
 func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	n := c.GetNetwork()
 	length := len(n.GetGenesisValidatorsRoot())
-	valid := length == rootLength || (length == 0 && n.GetChainId() != 0)
+	onlyTime := length == 0 && n.GetChainId() == 0 && n.GetGenesisTime() != 0
+	valid := onlyTime || length == rootLength || (length == 0 && n.GetChainId() != 0)
 	if !valid {
 		return Result{Refusal: refuseNetworkInvalid(length)}
 	}
-	if was := w.meta.GetNetwork(); !proto.Equal(was, n) {
+	was := w.meta.GetNetwork()
+	switch {
+	case onlyTime:
+		n = withGenesisTime(was, n.GetGenesisTime())
+	case n.GetGenesisTime() == 0 && was.GetGenesisTime() != 0 && !w.view().Contradicts(n):
+		// Otherwise a caller that knows no genesis times would delete the evidence of a reset.
+		n = withGenesisTime(n, was.GetGenesisTime())
+	}
+	if !proto.Equal(was, n) {
 		w.meta.Network = n
 		w.record("network.set", w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
 	}
 	return Result{}
+}
+
+// observeGenesis records the first genesis time. A later one means that the network was reset, and must not replace it.
+func (w clusterTxn) observeGenesis(c *fsmpb.ObserveGenesis) Result {
+	if was := w.meta.GetNetwork(); was.GetGenesisTime() == 0 && c.GetGenesisTime() != 0 {
+		w.meta.Network = withGenesisTime(was, c.GetGenesisTime())
+	}
+	return Result{}
+}
+
+func withGenesisTime(n *fsmpb.Network, seconds uint64) *fsmpb.Network {
+	n = copyNetwork(n)
+	n.GenesisTime = seconds
+	return n
 }
 
 // checkSignedRoot refuses signatures for another chain than the recorded one. Commands below [RevocationLevel] name none.
@@ -101,7 +135,8 @@ func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 // noteSignedRoot records the chain of a signature that was allowed, if it is the first.
 func (w clusterTxn) noteSignedRoot(root []byte) {
 	if was := w.meta.GetNetwork(); len(root) > 0 && len(was.GetGenesisValidatorsRoot()) == 0 {
-		w.meta.Network = &fsmpb.Network{ChainId: was.GetChainId(), GenesisValidatorsRoot: root}
+		w.meta.Network = copyNetwork(was)
+		w.meta.Network.GenesisValidatorsRoot = root
 	}
 }
 

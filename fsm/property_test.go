@@ -178,7 +178,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawToken, drawSuspension,
 		drawPods, drawPods, drawLease,
 		drawAllocateToSigner, drawDecide, drawDecide, drawHistory, drawConfirmChain,
-		drawPause, drawActivity, drawNetwork,
+		drawPause, drawActivity, drawNetwork, drawGenesis,
 	}
 	return rapid.SampledFrom(draws).Draw(t, "kind")(t, w)
 }

@@ -35,7 +35,7 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 	{"NewToken", "cloud user", "POST /v1/tokens", `{"role":"user",%s}`},
 	{"NewToken", "user expires", "POST " + cloudUnderTest + "/tokens", `{"role":"user",%s}`},
 	{"SeenStop", "reason", "POST /v1/deposits/resume", `{%s}`},
-	{"Network", "chainId genesisValidatorsRoot", "PUT /v1/cluster/network", `{%s}`},
+	{"Network", "chainId genesisTime genesisValidatorsRoot", "PUT /v1/cluster/network", `{%s}`},
 	{"PoolSpec", "feeRecipient maxKeys keystores pauseOnSlashing amountGwei shared", "PUT /v1/pools/a", `{%s}`},
 	{"PoolSharing", "copies", "PUT /v1/pools/a", `{"shared":{%s}}`},
 	{"Builder", "pubkeys", "PUT /v1/pools/a", `{"builders":[{"url":"a"},{%s}]}`},
@@ -88,7 +88,7 @@ var mayBeEmpty = map[string]string{
 	"SealKeyID":             "force",
 	"SignedByKey":           "signing_root",
 	"StakeOperation":        "amountGwei target",
-	"StoppedKey":            "withoutChainCheck withoutDeposit",
+	"StoppedKey":            "named withoutChainCheck withoutDeposit",
 	"TokenExtension":        "expires neverExpires",
 	"Transfer":              "to",
 }

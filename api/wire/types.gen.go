@@ -2058,6 +2058,9 @@ type ChainFigures struct {
 
 	// ScheduledForks Those of the next 14 days.
 	ScheduledForks []Fork `json:"scheduledForks,omitempty,omitzero"`
+
+	// StartsAt The genesis time, while it is still to come. It needs no beacon node.
+	StartsAt time.Time `json:"startsAt,omitempty,omitzero"`
 }
 
 // ChainHour defines model for ChainHour.
@@ -3467,6 +3470,9 @@ type Network struct {
 	// ChainID Known from the funding accounts.
 	ChainID int64 `json:"chainId,omitempty,omitzero"`
 
+	// GenesisTime Unix seconds. Known from a beacon node, on a custom network only.
+	GenesisTime int64 `json:"genesisTime,omitempty,omitzero"`
+
 	// GenesisValidatorsRoot 0x and 64 hex digits. Known from the first signed block or attestation.
 	GenesisValidatorsRoot string `json:"genesisValidatorsRoot,omitempty,omitzero"`
 }
@@ -4820,6 +4826,10 @@ type Stop struct {
 type StoppedKey struct {
 	// Fence Fencing token of the key.
 	Fence int64 `json:"fence"`
+
+	// Named The operator chose this very key, and not all adopted keys. Only then does an adopted key skip the check
+	// for activity before genesis, as an imported one does: the others can belong to teams that share the mnemonic.
+	Named bool `json:"named,omitempty,omitzero"`
 
 	// WithoutChainCheck Do not wait until the chain shows two epochs without activity.
 	WithoutChainCheck bool `json:"withoutChainCheck,omitempty,omitzero"`

@@ -69,5 +69,6 @@ func checkSeenStop(seen *jsonbody.Object) {
 
 func checkNetwork(network *jsonbody.Object) {
 	network.RefuseEmpty("chainId", "the recorded chain ID would be deleted")
+	network.RefuseEmpty("genesisTime", "the recorded time would not be corrected")
 	network.RefuseEmpty("genesisValidatorsRoot", "the recorded root would be deleted")
 }
