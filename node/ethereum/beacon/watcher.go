@@ -31,6 +31,8 @@ type (
 	PoolHour = watcher.PoolHour
 	// Span is a period of time.
 	Span = watcher.Span
+	// Standstill describes a chain without recent blocks.
+	Standstill = watcher.Standstill
 	// Outlook describes the chain as a whole.
 	Outlook = watcher.Outlook
 	// Fork is an upgrade of the beacon chain.

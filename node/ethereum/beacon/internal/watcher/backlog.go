@@ -138,6 +138,7 @@ func (w *Watcher) recordOf(ctx context.Context, c *beaconapi.Client, epoch uint6
 	for i := range w.clock.PerEpoch {
 		empty[epoch*w.clock.PerEpoch+i] = true
 	}
+	delete(empty, 0) // Nobody proposes in the slot of genesis.
 	for _, b := range r.blocks {
 		delete(empty, b.Slot)
 	}

@@ -84,7 +84,8 @@ func (w *Watcher) followOutlook(ctx context.Context, s keystate.Session) {
 		if !w.survey(ctx, s.View(), now) {
 			next = time.Now().Add(w.clock.Slot)
 		}
-		if sleep.For(ctx, time.Until(next)) != nil {
+		// The limit matters only before genesis, when the next epoch is far away.
+		if sleep.For(ctx, min(time.Until(next), 2*w.clock.Epoch())) != nil {
 			return
 		}
 	}

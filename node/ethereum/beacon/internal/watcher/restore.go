@@ -102,6 +102,10 @@ func (w *Watcher) checkQuiet(view *fsm.View, keys []*fsmpb.Key, now time.Time) e
 	first := w.firstAfterRestore(view)
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.EpochAt(now) {
+		if s := w.Summary(); s != nil && s.Standstill != nil {
+			return fmt.Errorf("%w: %v, so it cannot show that they are stopped: if its blocks must come from these keys, "+
+				"make sure that no other validator has them, and confirm with --without-chain-check", ErrRunning, s.Standstill)
+		}
 		if due := w.clock.TimeOf((first+1)*w.clock.PerEpoch + restoreSlots); now.Before(due) {
 			return fmt.Errorf("%w: a full epoch since the restore can be checked at %s", ErrRunning, due.UTC().Format(time.RFC3339))
 		}

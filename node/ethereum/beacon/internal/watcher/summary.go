@@ -186,6 +186,8 @@ type Summary struct {
 	Outages []Span `json:"outages,omitempty"`
 	// Problem is why the last attempt to read duties failed although a beacon node was usable.
 	Problem string `json:"problem,omitempty"`
+	// Standstill is nil while the chain has recent blocks, or no beacon node is usable.
+	Standstill *Standstill `json:"standstill,omitempty"`
 }
 
 // IsNewerThan reports whether s is more recent than other. A new leader continues the most recent summary.

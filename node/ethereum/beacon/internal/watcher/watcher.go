@@ -121,7 +121,8 @@ func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary,
 		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always arrived.
 		half := w.clock.Slot / 2
 		next := w.clock.TimeOf(w.clock.SlotAt(time.Now().Add(half))).Add(half)
-		if sleep.For(ctx, time.Until(next)) != nil {
+		// Before genesis, that midpoint is far away, and the beacon nodes are still checked once per slot.
+		if sleep.For(ctx, min(time.Until(next), w.clock.Slot)) != nil {
 			return nil
 		}
 	}
@@ -159,15 +160,23 @@ func (w *Watcher) end() {
 func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 	slot := w.clock.SlotAt(now)
 	reached := false
+	var heads []uint64
 	err := w.nodes.Try(ctx, func(c *beaconapi.Client) error {
 		if err := w.trust(ctx, c, slot/w.clock.PerEpoch); err != nil {
 			return err
 		}
 		reached = true
-		head, err := w.recentHead(ctx, c, slot)
+		head, err := headOf(ctx, c)
+		if err == nil {
+			heads = append(heads, head.Slot)
+			err = w.checkRecent(c, head, slot)
+		}
 		if err != nil {
 			w.trusted = nil
 			return err
+		}
+		if head.Slot == 0 { // There are no duties to read yet, and a beacon node need not serve them before genesis.
+			return nil
 		}
 		return w.read(ctx, c, s, head)
 	})
@@ -175,7 +184,7 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 		err = nil
 	}
 	if ctx.Err() == nil {
-		w.noteProblem(err)
+		w.noteProblem(err, w.standstillOf(heads, now))
 	}
 }
 
@@ -192,23 +201,26 @@ func (w *Watcher) trust(ctx context.Context, c *beaconapi.Client, epoch uint64) 
 	return nil
 }
 
-// recentHead returns the beacon node's head, unless that is more than an epoch from the present slot.
-func (w *Watcher) recentHead(ctx context.Context, c *beaconapi.Client, present uint64) (beaconapi.Header, error) {
+func headOf(ctx context.Context, c *beaconapi.Client) (beaconapi.Header, error) {
 	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next one.
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout/3)
 	defer cancel()
 	head, exists, err := c.Header(ctx, beaconapi.StateHead)
-	switch {
-	case err != nil:
-		return head, err
-	case !exists:
-		return head, fmt.Errorf("beacon node %s does not serve the header of its head", c.Origin)
-	case head.Slot+w.clock.PerEpoch < present:
-		return head, fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head.Slot, present)
-	case head.Slot > present+w.clock.PerEpoch:
-		return head, fmt.Errorf("beacon node %s is at slot %d, the leader's clock at %d: correct the clock", c.Origin, head.Slot, present)
+	if err == nil && !exists {
+		err = fmt.Errorf("beacon node %s does not serve the header of its head", c.Origin)
 	}
-	return head, nil
+	return head, err
+}
+
+// checkRecent fails if the head is more than an epoch from the present slot.
+func (w *Watcher) checkRecent(c *beaconapi.Client, head beaconapi.Header, present uint64) error {
+	switch {
+	case head.Slot+w.clock.PerEpoch < present:
+		return fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head.Slot, present)
+	case head.Slot > present+w.clock.PerEpoch:
+		return fmt.Errorf("beacon node %s is at slot %d, the leader's clock at %d: correct the clock", c.Origin, head.Slot, present)
+	}
+	return nil
 }
 
 func (w *Watcher) read(ctx context.Context, c *beaconapi.Client, s keystate.Session, head beaconapi.Header) error {
@@ -272,13 +284,14 @@ func problemText(err error) string {
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
-func (w *Watcher) noteProblem(err error) {
+func (w *Watcher) noteProblem(err error, standstill *Standstill) {
 	problem := problemText(err)
 	w.update(func(s *Summary) {
 		if problem != "" && s.Problem == "" {
 			w.log.Warn("cannot read duties from the beacon chain", "reason", problem)
 		}
 		s.Problem = problem
+		s.Standstill = standstill
 	})
 }
 

@@ -1,0 +1,38 @@
+package watcher
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Standstill describes a chain without recent blocks: all usable beacon nodes say that they are synced, but none has a block of the
+// last epoch. Such a chain shows neither activity nor its absence. Beacon nodes that are all stuck look the same.
+type Standstill struct {
+	// Head is the highest slot with a block. It is 0 if the chain has only its genesis.
+	Head uint64 `json:"head"`
+	// Overdue is false before genesis and in the first epoch, while blocks are not missed yet.
+	Overdue bool `json:"overdue,omitempty"`
+}
+
+// String implements fmt.Stringer.
+func (s *Standstill) String() string {
+	if s.Head == 0 {
+		return "the chain has no blocks yet"
+	}
+	return fmt.Sprintf("the chain has no blocks after slot %d", s.Head)
+}
+
+// standstillOf judges the heads that the beacon nodes have answered in one slot. It returns nil if the chain has recent blocks, or
+// if none has answered.
+func (w *Watcher) standstillOf(heads []uint64, now time.Time) *Standstill {
+	if len(heads) == 0 {
+		return nil
+	}
+	s := &Standstill{Head: slices.Max(heads)}
+	s.Overdue = s.Head+w.clock.PerEpoch < w.clock.SlotAt(now)
+	if s.Head > 0 && !s.Overdue {
+		return nil
+	}
+	return s
+}
