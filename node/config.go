@@ -51,6 +51,8 @@ type Config struct {
 
 	// Network is what the node's flags say about the Ethereum network. It is nil if they name none.
 	Network *fsmpb.Network
+	// CheckChain returns an error while the chain that the node sees is not that of the data. It may be nil, and must not block.
+	CheckChain func(*fsm.View) error
 	// Sealer decides whether this node may lead.
 	Sealer Sealer
 	Logger *slog.Logger

@@ -17,9 +17,20 @@ var ErrWrongNetwork = errors.New("this node's flags name another network than it
 // NetworkCheck names the readiness check that fails with [ErrWrongNetwork].
 const NetworkCheck = "network"
 
-// WrongNetwork returns an error that wraps [ErrWrongNetwork] while [Config.Network] contradicts the state.
+// otherChainError is an [ErrWrongNetwork] whose cause is not in the flags.
+type otherChainError struct{ error }
+
+func (otherChainError) Is(target error) bool { return target == ErrWrongNetwork }
+
+// WrongNetwork returns an error that is an [ErrWrongNetwork] while [Config.Network] contradicts the state, or [Config.CheckChain]
+// fails.
 func (n *Node) WrongNetwork() error {
 	view := n.View()
+	if check := n.cfg.CheckChain; check != nil {
+		if err := check(view); err != nil {
+			return otherChainError{err}
+		}
+	}
 	if n.cfg.Network == nil || !view.Contradicts(n.cfg.Network) {
 		return nil
 	}

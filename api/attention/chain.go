@@ -69,6 +69,16 @@ var (
 		alert: generalAlert, runbook: byAlert,
 		when: "the finalized epoch is more than five epochs old",
 	})
+	ChainWithoutBlocks = declare(Kind{
+		code: "chain-without-blocks", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: "the-chain-has-no-blocks",
+		when: "keys or a restore wait for a check on a chain without recent blocks, or the chain has no block an epoch after genesis",
+	})
+	NetworkReset = declare(Kind{
+		code: "network-reset", severity: critical, area: wire.AreaCluster,
+		alert: generalAlert, runbook: "the-network-was-reset",
+		when: "a beacon node of a custom network has another genesis time than the cluster",
+	})
 	KeyRunsElsewhere = declare(Kind{
 		code: "key-runs-elsewhere", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardKeyRunsElsewhere", runbook: "a-key-runs-elsewhere",

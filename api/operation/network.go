@@ -14,7 +14,7 @@ import (
 
 func networkOf(view *fsm.View) wire.Network {
 	n := view.Network()
-	w := wire.Network{ChainID: httpserver.Int(n.GetChainId())}
+	w := wire.Network{ChainID: httpserver.Int(n.GetChainId()), GenesisTime: httpserver.Int(n.GetGenesisTime())}
 	if root := n.GetGenesisValidatorsRoot(); len(root) > 0 {
 		w.GenesisValidatorsRoot = httpserver.Hex(root)
 	}
@@ -29,10 +29,19 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 		return httpserver.Answer{}, problem.BadField("genesisValidatorsRoot", "expected 0x and 64 hex digits")
 	case body.ChainID < 0:
 		return httpserver.Answer{}, problem.BadField("chainId", "must not be negative")
+	case body.GenesisTime < 0:
+		return httpserver.Answer{}, problem.BadField("genesisTime", "must not be negative")
 	case body == wire.Network{}:
-		return httpserver.Answer{}, problem.BadField("chainId", "required without genesisValidatorsRoot")
+		return httpserver.Answer{}, problem.BadField("chainId", "required without genesisValidatorsRoot and genesisTime")
 	}
-	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: uint64(body.ChainID), GenesisValidatorsRoot: root}}
+	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{
+		ChainId: uint64(body.ChainID), GenesisValidatorsRoot: root, GenesisTime: uint64(body.GenesisTime),
+	}}
+	if seconds := set.GetNetwork().GetGenesisTime(); seconds != 0 && !s.knowsGenesisTime(seconds) {
+		return httpserver.Answer{}, problem.New(problem.WrongState,
+			"neither the flags of leader %s nor its beacon nodes have genesis time %d, and only a custom network records one: "+
+				"give the time that /eth/v1/beacon/genesis of a beacon node answers", c.Node().Status().NodeID, seconds)
+	}
 	if networksDiffer(s.cfg.Network, set.GetNetwork()) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
 			"the flags of leader %s have %s, so with %s it would sign, pay and hand out nothing: check that this is the right cluster; "+
@@ -45,7 +54,13 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 	return httpserver.OK(networkOf(c.Node().View())), nil
 }
 
-// networksDiffer compares only what both sides know.
+// knowsGenesisTime also accepts the answer of a beacon node, because the leader may have started with the time that is to be corrected.
+func (s *Service) knowsGenesisTime(seconds uint64) bool {
+	answered := s.cfg.GenesisAnswers != nil && s.cfg.GenesisAnswers(seconds) > 0
+	return answered || s.cfg.Network.GetGenesisTime() == seconds
+}
+
+// networksDiffer compares the chain IDs and the roots, if both sides know them.
 func networksDiffer(a, b *fsmpb.Network) bool {
 	if a.GetChainId() != 0 && b.GetChainId() != 0 && a.GetChainId() != b.GetChainId() {
 		return true

@@ -37,6 +37,8 @@ type Config struct {
 	DefaultPool wire.PoolSpec
 	// Network is what this node's flags say about the network. It is nil if they say nothing.
 	Network *fsmpb.Network
+	// GenesisAnswers counts this node's beacon nodes that have a genesis time. It can be nil.
+	GenesisAnswers func(seconds uint64) int
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.

@@ -42,6 +42,8 @@ type census struct {
 	unconfirmed int
 	// atGenesis counts those of them that were found in the genesis state.
 	atGenesis int
+	// unchecked counts the confirmed keys that wait until the chain shows them to be inactive.
+	unchecked int
 	// unplaced counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
 	// seed and its deposit was found on the chain.
 	unplaced int
@@ -166,6 +168,8 @@ func (c *census) countUnconfirmedKeys(view *fsm.View) {
 		}
 		if fsm.IsContradicted(k) {
 			c.contradicted[fsm.PoolID(k)] = append(c.contradicted[fsm.PoolID(k)], k)
+		} else if fsm.WaitsForChain(k) {
+			c.unchecked++
 		}
 	}
 	for range view.UnplacedKeys() {

@@ -103,6 +103,8 @@ func (r received) reportedElsewhere(check string) bool {
 		return r.reviewsFail()
 	case keysCheck:
 		return r.Failing[unsealedCheck] != ""
+	case node.NetworkCheck:
+		return r.OtherGenesis != nil && r.OtherGenesis.Stops
 	}
 	return strings.HasPrefix(check, "tls-")
 }
@@ -153,7 +155,8 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			kind: attention.MemberNetwork, object: m.ID, title: m.Name + " has the flags of another network",
 			text: withReason("It signs, pays and hands out nothing", detail),
 			action: "Restart it with the flags of the data's network. For another network, create a new cluster with empty volumes. " +
-				"Only if the record is wrong, correct it with keysteward cluster set-network.",
+				"Only if the record is wrong, correct it with keysteward cluster set-network. " +
+				"A genesis time that no flag gives is corrected by a restart alone.",
 		}
 	case processorCheck:
 		return item{

@@ -31,6 +31,9 @@ func (s *snapshot) chainFigures() wire.ChainFigures {
 	figures := wire.ChainFigures{
 		Fork: forkOf(o.Fork), FinalizedEpoch: httpserver.Int(o.Finality.Finalized), NotFinalizing: o.Finality.IsStalled(),
 	}
+	if s.at.Before(s.genesis) {
+		figures.StartsAt = s.genesis.UTC()
+	}
 	if s.isGloasNear() && s.gloas.At.After(s.at) {
 		figures.ScheduledForks = []wire.Fork{forkOf(s.gloas)}
 	}

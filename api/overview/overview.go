@@ -73,6 +73,10 @@ type snapshot struct {
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
 	outlook beacon.Outlook
 	gloas   beacon.Fork
+	// genesis is zero if it is unknown.
+	genesis time.Time
+	// standstill is nil unless an item says that the chain has no blocks.
+	standstill *beacon.Standstill
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time
 	// silent has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
@@ -122,7 +126,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	}
 	view := s.node.View()
 	status := s.node.Status()
-	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all()}
+	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
 	watched := s.watchChain(next, view)
 	if next.outdated(view, now) {
 		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
@@ -133,7 +137,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
-	next.items = s.due(now, next.sourceWait.replace(slices.Concat(
+	items := slices.Concat(
 		next.leaderItems(status, s.node.Checks),
 		next.commitItems(status), next.memberItems(), next.backupItems(), restoreItems(view), disputeItems(view),
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
@@ -146,7 +150,9 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.mispaidItems(), next.confirmationItems(), next.unverifiedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
-	)))
+		next.standstillItems(view), next.resetItems(),
+	)
+	next.items = s.due(now, next.withoutEffects(view, next.sourceWait.replace(items)))
 	next.blameCluster(s.cfg.Epoch)
 	next.blameKubernetes()
 	s.last = next

@@ -68,6 +68,8 @@ type Report struct {
 	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
+	// OtherGenesis is nil unless a beacon node of this member has another genesis time than the cluster.
+	OtherGenesis *beacon.OtherGenesis `json:"otherGenesis,omitempty"`
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
 	// Confirmation describes how the member checks attestations against beacon nodes before signing. It is zero if that check

@@ -94,6 +94,10 @@ func (s *snapshot) beaconItems() (items []item) {
 		}
 		r := s.reports[m.ID]
 		for _, p := range r.BeaconProblems {
+			isStill := p.Behind && s.standstill != nil
+			if isStill || r.OtherGenesis.Has(p.Host) { // Another item names the cause.
+				continue
+			}
 			it := item{
 				kind: attention.BeaconNode, object: p.Host, title: "Beacon node " + p.Host + " cannot be used", grace: beaconGrace,
 				text:   withReason("Slashings are not noticed, exits and stake changes fail, and new deposits can wait", p.Detail),

@@ -113,17 +113,33 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 		return httpserver.Answer{}, problem.BadField("fence", "%d is not the fencing token of a key: expected a number from 1", body.Fence)
 	}
 	fence := uint64(body.Fence)
-	confirm := &fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	confirm := &fsmpb.ConfirmStopped{
 		Pubkey: pubkey, Fence: fence, CheckChain: s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
 			c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel,
 		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
 		WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
-	}}}
-	answer, err := c.Change(confirm)
+	}
+	if s.cannotHaveSigned(c, pubkey, body) {
+		confirm.CheckChain = false
+		confirm.WaitMs = 0
+	}
+	answer, err := c.Change(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: confirm}})
 	if err != nil || !body.WithoutDeposit || !fsm.WaitsForDeposit(c.Node().View().Key(pubkey)) {
 		return answer, err
 	}
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_WaiveDeposit{WaiveDeposit: &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}}})
+}
+
+// cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the wait, because the chain has yet to
+// begin. The state gets no mark of this, which a wrong clock could set and a restore would keep.
+func (s *Service) cannotHaveSigned(c *httpserver.Call, pubkey []byte, body wire.StoppedKey) bool {
+	view := c.Node().View()
+	k := view.Key(pubkey)
+	// Only the check protects the adopted keys of other teams that share the mnemonic.
+	chosen := k.GetImported() || k.GetReturned() || body.Named || body.WithoutChainCheck
+	h := view.SigningHistory(pubkey)
+	hasSigned := h.GetAttestation().GetTarget() > 0 || h.GetBlock().GetSlot() > 0 || fsm.IsContradicted(k)
+	return chosen && !hasSigned && s.cfg.BeforeGenesis != nil && s.cfg.BeforeGenesis(c.Context())
 }
 
 // pathOf returns the key's EIP-2334 derivation path, or "" for an imported key.

@@ -89,6 +89,8 @@ type Config struct {
 	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, an
 	// operator's confirmation alone does not end a key's quarantine: the chain must also show that the key is inactive.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
+	// BeforeGenesis reports whether the beacon nodes show that the chain has yet to begin. It can be nil.
+	BeforeGenesis func(context.Context) bool
 	// Queued returns the place of a key in the beacon chain's queue of deposits. It is nil without a beacon node.
 	Queued func(pubkey []byte) (beacon.QueuePlace, bool)
 	// QueueObstacle returns why the beacon chain currently ignores all operations of the given kind, or "" if the chain

@@ -25,6 +25,8 @@ func TestSetNetworkNeedsConfirmation(t *testing.T) {
 	for _, args := range [][]string{
 		{},
 		{"goerli"},
+		{"hoodi", "--genesis-time", "5"},
+		{"--genesis-time", "0"},
 		{"hoodi", "--chain-id", "1"},
 		{"--chain-id", "560048", "--genesis-validators-root", ""},
 		{"--chain-id", "0", "--genesis-validators-root", "0x01"},

@@ -68,6 +68,11 @@ type components struct {
 	beacon *beacon.Controller
 	// watcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
 	watcher *beacon.Watcher
+	// genesis is nil without --beacon-api, and on a public network.
+	genesis *beacon.Genesis
+	// networkCache is nil unless the data folder has the parameters of a custom network.
+	networkCache *networkCache
+
 	secrets *clouds.Secrets
 	clouds  *clouds.Controller
 	// withoutClouds keeps the controller of logical clouds from running.
@@ -130,7 +135,7 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err != nil {
 		return nil, err
 	}
-	if err := o.backup.open(log); err != nil {
+	if err := errors.Join(o.backup.open(log), o.addGenesis(c)); err != nil {
 		return nil, err
 	}
 	var callers access.Config
@@ -167,6 +172,7 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err := o.deposits.storeNetwork(o.node.dataDir); err != nil {
 		return nil, err
 	}
+	c.networkCache = readNetworkCache(o.node.dataDir)
 	return c, o.addServices(ctx, c, deposits, callers)
 }
 
@@ -255,6 +261,10 @@ func (o *options) addAPI(
 		cfg.Validators.ChainSummary = c.watcher.Summary
 		cfg.Validators.Queued = c.watcher.Queued
 		cfg.Operation.CheckRestored = c.watcher.CheckRestored
+	}
+	if c.genesis != nil {
+		cfg.Validators.BeforeGenesis = c.genesis.IsToCome
+		cfg.Operation.GenesisAnswers = c.genesis.Answers
 	}
 	var holders *access.Holders
 	c.api, holders, err = api.NewWithHolders(cfg)

@@ -2,25 +2,18 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/client/cli"
-	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/outside"
 )
-
-// networkFile is a file in the data folder that caches the network parameters that the beacon node returned, keyed by flag
-// name. The file lets a node start and sign while its beacon node is down.
-const networkFile = "network.json"
 
 const networkTimeout = 5 * time.Second
 
@@ -31,17 +24,14 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	if o.beaconAPI == "" || d.network != networkCustom {
 		return nil
 	}
-	var stored map[string]string
-	if text, err := os.ReadFile(filepath.Join(o.node.dataDir, networkFile)); err == nil && json.Unmarshal(text, &stored) == nil {
-		if d.compareNetwork(stored) == nil {
-			return d.setNetwork(stored)
-		}
+	if stored := readNetworkCache(o.node.dataDir); stored != nil && d.compareNetwork(stored.values) == nil {
+		return d.setNetwork(stored.values)
 	}
 	services, err := o.openBeaconNodes(nil)
 	if err != nil {
 		return err
 	}
-	p, err := askAnyBeaconNode(ctx, services, o.beaconAPI.urls())
+	p, err := askBeaconNodes(ctx, services, o.beaconAPI.urls())
 	switch {
 	case errors.Is(err, beacon.ErrConfig):
 		return cli.UsageError(fmt.Errorf("--beacon-api: %w", err))
@@ -78,16 +68,27 @@ func (o *options) needsNetworkParameters() bool {
 	return !hasIdentity || (needsGenesis && !hasGenesis)
 }
 
-func askAnyBeaconNode(ctx context.Context, services *outside.Services, urls []string) (beacon.Parameters, error) {
-	var failures []error
-	for _, url := range urls {
-		p, err := beacon.AskParameters(ctx, beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
-		if err == nil {
-			return p, nil
-		}
-		failures = append(failures, err)
+// askBeaconNodes returns the answer that most beacon nodes give, so that one odd node does not decide. In a tie, the first wins.
+func askBeaconNodes(ctx context.Context, services *outside.Services, urls []string) (best beacon.Parameters, err error) {
+	answers := make([]beacon.Parameters, len(urls))
+	failures := make([]error, len(urls))
+	var asking sync.WaitGroup
+	for i, url := range urls {
+		asking.Go(func() {
+			answers[i], failures[i] = beacon.AskParameters(ctx, beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
+		})
 	}
-	return beacon.Parameters{}, errors.Join(failures...)
+	asking.Wait()
+	votes := make(map[beacon.Parameters]int)
+	for i, p := range answers {
+		if failures[i] == nil {
+			votes[p]++
+		}
+	}
+	if len(votes) == 0 {
+		return best, errors.Join(failures...)
+	}
+	return slices.MaxFunc(answers, func(a, b beacon.Parameters) int { return votes[a] - votes[b] }), nil
 }
 
 func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
@@ -118,12 +119,5 @@ func (o *depositOptions) storeNetwork(dataDir string) error {
 	if o.learned == nil {
 		return nil
 	}
-	text, err := json.Marshal(o.learned)
-	if err == nil {
-		err = atomicfile.Write(filepath.Join(dataDir, networkFile), text)
-	}
-	if err != nil {
-		return fmt.Errorf("store the parameters of the network: %w", err)
-	}
-	return nil
+	return (&networkCache{dataDir, o.learned}).write()
 }

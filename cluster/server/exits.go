@@ -56,6 +56,7 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 	}
 	if cfg.Network.Name == networkCustom {
 		cfg.Every = customInterval
+		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
 	if err := cfg.Check(); err != nil {
 		return cfg, fmt.Errorf("--beacon-api: %w", err)
@@ -90,6 +91,9 @@ func (o *options) addExitControllers(c *components) error {
 func (c *components) reportBeacon(r *overview.Report) {
 	if c.beacon == nil {
 		return
+	}
+	if c.genesis != nil {
+		r.OtherGenesis = c.genesis.Others(c.node.View())
 	}
 	if c.watcher != nil {
 		r.Chain = c.watcher.Summary()

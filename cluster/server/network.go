@@ -52,7 +52,7 @@ func (o *depositOptions) networkOf() (validator.Network, error) {
 
 // identity returns what the flags say about the network, or nil if they say nothing. Invalid flags are reported where they are used.
 func (o *depositOptions) identity() *fsmpb.Network {
-	n := &fsmpb.Network{ChainId: o.chainID}
+	n := &fsmpb.Network{ChainId: o.chainID, GenesisTime: o.customGenesisTime()}
 	if public, err := validator.NetworkByName(o.network); err == nil {
 		n.ChainId = public.ChainID
 	}
@@ -62,6 +62,14 @@ func (o *depositOptions) identity() *fsmpb.Network {
 		return nil
 	}
 	return n
+}
+
+// customGenesisTime returns 0 on a public network, whose genesis never changes, and if the time is unknown.
+func (o *depositOptions) customGenesisTime() uint64 {
+	if o.network != networkCustom {
+		return 0
+	}
+	return uint64(max(0, o.genesisTime))
 }
 
 // beaconChain returns the chain parameters that slashing protection needs, or nil if the flags do not define them.

@@ -66,7 +66,7 @@ func (o *nodeOptions) open(c *components, network *fsmpb.Network) (err error) {
 		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
 		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
 		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.unfit, MinFreeDisk: o.minFreeDisk.bytes,
-		SnapshotsKept: o.snapshotsKept, Network: network,
+		SnapshotsKept: o.snapshotsKept, Network: network, CheckChain: c.checkChain,
 		Tracer: c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
 	}, c.link)
 	if err != nil {

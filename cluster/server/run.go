@@ -66,6 +66,12 @@ func (c *components) background() []func(context.Context) error {
 		list = append(list, func(ctx context.Context) error { c.podTokens.FollowKeys(ctx, c.reviewer.PublicKeys, c.log); return nil })
 		list = append(list, func(ctx context.Context) error { c.podTokens.Probe(ctx); return nil })
 	}
+	if c.genesis != nil {
+		list = append(list, func(ctx context.Context) error { c.genesis.Watch(ctx); return nil })
+	}
+	if c.networkCache != nil {
+		list = append(list, func(ctx context.Context) error { c.networkCache.follow(ctx, c.node.View, c.log); return nil })
+	}
 	if c.pods != nil {
 		list = append(list, c.pods.Run)
 	}

@@ -23,7 +23,7 @@
 // validator in every epoch.
 //
 // [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is used for voluntary exits and
-// stake changes.
+// stake changes. [Genesis] notices that a custom network has yet to begin, or was reset.
 //
 // The other names are aliases for the internal packages, which have their documentation: [Watcher] for package watcher,
 // [Confirmer] and [ForkVersions] for package confirm, and [Config] for the client in package beaconapi.

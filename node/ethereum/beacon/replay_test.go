@@ -25,7 +25,7 @@ type replay struct {
 }
 
 const (
-	recordedGenesis = 1798258895
+	prysmGenesis = 1798258895
 	// recordedKey is that of validator 0.
 	recordedKey = "0xa99a76ed7796f7be22d5b7e85deeb7c5677e88e511e0b337618f8c4eb61349b4bf2d153f649f7b53359fe8b94a38e44c"
 

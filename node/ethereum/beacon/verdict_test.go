@@ -79,9 +79,9 @@ func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 			r.give(pathWithdrawals, "["+c.list+"]")
 			r.give(pathConsolidations, "["+c.list+"]")
 			e := r.exits()
-			request := Request{StakeChange: &fsmpb.StakeChange{Operation: c.op, Earlier: c.earlier}, Included: time.Unix(recordedGenesis+3*80, 0)}
+			request := Request{StakeChange: &fsmpb.StakeChange{Operation: c.op, Earlier: c.earlier}, Included: time.Unix(prysmGenesis+3*80, 0)}
 			if c.passed > 0 {
-				request.Passed = time.Unix(recordedGenesis+3*c.passed, 0)
+				request.Passed = time.Unix(prysmGenesis+3*c.passed, 0)
 			}
 			got, err := e.Judge(t.Context(), request)
 			require.NoError(t, err)

@@ -20,6 +20,8 @@ type networkFlags struct {
 	yes    bool
 }
 
+const historiesStay = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead"
+
 func setNetworkCommand(a *kit.App) *cobra.Command {
 	f := &networkFlags{}
 	cmd := &cobra.Command{
@@ -28,15 +30,19 @@ func setNetworkCommand(a *kit.App) *cobra.Command {
 		Long: `Correct the network to which the data belongs: ` + strings.Join(validator.NetworkNames(), ", ") + `,
 or a custom one by its flags.
 
-The cluster knows its network from the funding accounts and the first signature. A member
-whose flags contradict that signs, pays and hands out nothing.
+The cluster knows its network from the funding accounts and the first signature, and the
+genesis time of a custom one from a beacon node. A member whose flags contradict that
+signs, pays and hands out nothing.
 
 Use this command only if that record is wrong. It moves nothing: keys that were paid for on
 the old network count as paid, and keep their signing histories. To go from a test network
-to mainnet, create a new cluster with a new seed.
+to mainnet, create a new cluster with a new seed. A network that was reset needs a new
+cluster too.
 
 First restart all members with the flags of the right network: the leader refuses a network
-that contradicts its own flags.
+that contradicts its own flags. --genesis-time alone corrects only that time, which the
+leader's flags or one of its beacon nodes must have. Afterwards, restart the members that
+keysteward status names.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster set-network hoodi",
@@ -46,12 +52,14 @@ that contradicts its own flags.
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().Int64Var(&f.custom.ChainID, "chain-id", 0, "chain ID of a custom network")
 	cmd.Flags().StringVar(&f.custom.GenesisValidatorsRoot, "genesis-validators-root", "", "genesis validators root of a custom network, 0x…")
+	cmd.Flags().Int64Var(&f.custom.GenesisTime, "genesis-time", 0, "genesis time of a custom network, in Unix seconds")
+	kit.WithoutVariable(cmd, "genesis-time")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
 
 func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	for _, name := range []string{"chain-id", "genesis-validators-root"} {
+	for _, name := range []string{"chain-id", "genesis-validators-root", "genesis-time"} {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
 			return kit.Usagef("--%s %q would delete the recorded value: give the network's value", name, flag.DefValue)
 		}
@@ -66,6 +74,9 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			return err
 		}
 		warning := "The data belongs to " + networkText(cluster.Network) + ". Keys that were paid for there have no stake on another network."
+		if wanted.GenesisTime != 0 {
+			warning += " " + historiesStay + "."
+		}
 		//nolint:contextcheck // The question uses the command's context, which has no timeout.
 		if err := kit.ConfirmByWord(cmd, warning, "set", networkText(wanted)); err != nil {
 			return fmt.Errorf("%w: nothing was changed", err)
@@ -79,13 +90,16 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		return err
 	}
 	f.Done(cmd, kit.Fields{"network": known}, "the data now belongs to %s", networkText(known))
+	if wanted.GenesisTime != 0 {
+		kit.Warn(cmd, historiesStay+". Restart the members that keysteward status names")
+	}
 	return nil
 }
 
 func (f *networkFlags) wanted(args []string) (wire.Network, error) {
 	isCustom := f.custom != wire.Network{}
 	if isCustom == (len(args) > 0) {
-		return f.custom, kit.Usagef("give either the name of a network, or --chain-id and --genesis-validators-root of a custom one")
+		return f.custom, kit.Usagef("give either the name of a network, or a custom one's --chain-id, --genesis-validators-root or --genesis-time")
 	}
 	if isCustom {
 		return f.custom, nil
@@ -109,6 +123,9 @@ func networkText(n wire.Network) string {
 	}
 	if n.GenesisValidatorsRoot != "" {
 		parts = append(parts, "genesis validators root "+n.GenesisValidatorsRoot)
+	}
+	if n.GenesisTime != 0 {
+		parts = append(parts, fmt.Sprintf("genesis time %d", n.GenesisTime))
 	}
 	if len(parts) == 0 {
 		return "no known network"

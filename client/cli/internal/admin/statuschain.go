@@ -12,9 +12,12 @@ const dayAndTime = "Jan 2 15:04"
 func (v *statusView) chain() {
 	c := v.Chain
 	finality := ""
-	if c.NotFinalizing {
+	switch {
+	case !c.StartsAt.IsZero():
+		finality = "genesis on " + c.StartsAt.Local().Format(dayAndTime)
+	case c.NotFinalizing:
 		finality = fmt.Sprintf("not finalizing since epoch %d", c.FinalizedEpoch)
-	} else if c.FinalizedEpoch > 0 {
+	case c.FinalizedEpoch > 0:
 		finality = fmt.Sprintf("finalized up to epoch %d", c.FinalizedEpoch)
 	}
 	if c.Fork.Name != "" || finality != "" {

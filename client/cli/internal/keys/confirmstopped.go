@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -22,6 +23,8 @@ type confirmStoppedFlags struct {
 	allImported, allAdopted bool
 	withoutDeposit          bool
 	withoutChainCheck       bool
+	// namedBeforeGenesis is true if the operator has named adopted keys before genesis.
+	namedBeforeGenesis bool
 }
 
 // parallelRequests is the number of confirmations that are sent at once. The leader can write them to its log together.
@@ -44,6 +47,10 @@ If the servers have a beacon node, the keys also wait until the chain has shown 
 epochs without their activity, unless you give --without-chain-check. A key that signs
 meanwhile stays in quarantine, and keysteward status reports it: stop its validator, then
 repeat this command.
+
+While a beacon node shows that genesis is still to come, the keys skip the wait and that
+check. --all-adopted then needs --without-chain-check, because it includes the keys of
+other teams that share the mnemonic: name your own instead, such as seed:0-63.
 
 --all-imported and --all-adopted include the keys in quarantine when the command starts.
 For the keys of a stopped pod use keysteward release --confirm-stopped.
@@ -69,6 +76,9 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	}
 	keys, err := f.keys(ctx, c, args)
 	if err != nil {
+		return err
+	}
+	if err := f.checkGenesis(ctx, c, keys); err != nil {
 		return err
 	}
 	result := kit.Fields{"confirmed": kit.Each(keys, func(k wire.Key) string { return k.Pubkey })}
@@ -98,6 +108,27 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			"warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
+	return nil
+}
+
+// checkGenesis refuses --all-adopted before genesis, when no check can show which of those keys other teams run.
+func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client, keys []wire.Key) error {
+	hasAdopted := slices.ContainsFunc(keys, func(k wire.Key) bool { return !k.Imported && !k.Returned })
+	if f.withoutChainCheck || !hasAdopted && !f.allAdopted {
+		return nil
+	}
+	overview, err := c.Overview(ctx)
+	if err != nil {
+		return err
+	}
+	genesis := overview.Chain.StartsAt
+	if f.allAdopted && !genesis.IsZero() {
+		return fmt.Errorf("genesis is at %s, so the chain cannot show yet which adopted keys other teams run, and a key that signs "+
+			"in two places is slashed: name your own keys as seed:A-B, such as seed:0-63; if all keys of the mnemonic are yours, "+
+			"repeat this with --without-chain-check", genesis.Format(time.RFC3339))
+	}
+	// Servers up to version 0.8.0 name no genesis, and would refuse the field.
+	f.namedBeforeGenesis = !genesis.IsZero()
 	return nil
 }
 
@@ -161,7 +192,9 @@ func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, 
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			stopped := wire.StoppedKey{Fence: key.Fence, WithoutDeposit: f.withoutDeposit, WithoutChainCheck: f.withoutChainCheck}
+			stopped := wire.StoppedKey{
+				Fence: key.Fence, WithoutDeposit: f.withoutDeposit, WithoutChainCheck: f.withoutChainCheck, Named: f.namedBeforeGenesis,
+			}
 			if err := c.ConfirmStoppedWith(ctx, pubkey, stopped); err != nil {
 				return err
 			}

@@ -35,6 +35,8 @@ type Config struct {
 	Services *outside.Services
 	// Network is the expected network.
 	Network validator.Network
+	// GenesisTime is that of the expected network, in Unix seconds. 0 accepts any.
+	GenesisTime uint64
 	// Every is the time between the starts of two sweeps. A sweep checks the validators of all keys once. 0 means Epoch.
 	Every time.Duration
 	// Batch is the number of keys per request; 0 means 500.

@@ -40,6 +40,7 @@ type genesisAnswer struct {
 	Data struct {
 		ForkVersion    string `json:"genesis_fork_version"`
 		ValidatorsRoot string `json:"genesis_validators_root"`
+		Time           Number `json:"genesis_time"`
 	} `json:"data"`
 }
 
@@ -96,7 +97,13 @@ func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return sameGenesis(c.Config.Network, genesis)
+	if err := sameGenesis(c.Config.Network, genesis); err != nil {
+		return err
+	}
+	if expected := c.Config.GenesisTime; expected != 0 && uint64(genesis.Data.Time) != expected {
+		return fmt.Errorf("%w: genesis time %d, expected %d", ErrForeign, genesis.Data.Time, expected)
+	}
+	return nil
 }
 
 func sameContract(n validator.Network, a contractAnswer) error {

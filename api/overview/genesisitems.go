@@ -1,0 +1,115 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// firstBlockGrace is how long after genesis the execution chain may take to show its first block.
+const firstBlockGrace = time.Minute
+
+// explainedStandstill returns the chain's standstill if the cluster's own keys may be its cause. Otherwise the beacon node is the
+// likelier one.
+func (s *snapshot) explainedStandstill(view *fsm.View) *beacon.Standstill {
+	still := s.chain.Standstill
+	if still == nil {
+		return nil
+	}
+	neverBegan := still.Head == 0 && still.Overdue
+	if neverBegan || s.unchecked > 0 || view.RestoreOpen() {
+		return still
+	}
+	return nil
+}
+
+func (s *snapshot) standstillItems(view *fsm.View) []item {
+	if s.standstill == nil {
+		return nil
+	}
+	const unlessStuck = "Compare with another beacon node, because yours may be stuck. If the blocks must come from these keys, " +
+		"make sure that no other validator has them: a key that signs in two places is slashed. Then "
+	it := item{
+		kind: attention.ChainWithoutBlocks, concerns: everybody, title: "The chain has no blocks",
+		text:   withReason("Genesis was at "+s.genesis.UTC().Format(forkTimeLayout), s.standstill.String()),
+		action: "Check that the validators of the genesis state run, and that the beacon node has peers and an execution client.",
+	}
+	switch {
+	case view.RestoreOpen():
+		it.text = withReason("The restore cannot be checked for keys that sign elsewhere", s.standstill.String())
+		it.action = unlessStuck + "run keysteward restore confirm with --without-chain-check."
+	case s.unchecked > 0:
+		it.text = withReason("The check for activity of "+format.Plural(s.unchecked, "key")+" in quarantine cannot end", s.standstill.String())
+		it.action = unlessStuck + "repeat keysteward keys confirm-stopped with --without-chain-check."
+	}
+	return []item{it}
+}
+
+// resetItems returns one item for all members, because they usually share their beacon nodes.
+func (s *snapshot) resetItems() []item {
+	var answers []string
+	var expected uint64
+	allDiffer := true
+	stops := false
+	for _, m := range s.cluster.Members {
+		r := s.reports[m.ID]
+		if m.State == wire.MemberStateUnreachable || r.ID == "" {
+			continue
+		}
+		o := cmp.Or(r.OtherGenesis, &beacon.OtherGenesis{})
+		for _, n := range o.Nodes {
+			answers = append(answers, fmt.Sprintf("%s has %d", n.Host, n.Time))
+		}
+		expected = cmp.Or(expected, o.Expected)
+		allDiffer = allDiffer && o.All
+		stops = stops || o.Stops
+	}
+	if len(answers) == 0 {
+		return nil
+	}
+	slices.Sort(answers)
+	it := item{
+		kind: attention.NetworkReset, title: "A beacon node has another genesis time",
+		text: fmt.Sprintf("The cluster has genesis time %d, but beacon node %s.", expected, strings.Join(slices.Compact(answers), ", and ")),
+		action: "If the network was reset, create a new cluster: signing histories and deposits belong to the former chain. " +
+			"Otherwise correct the beacon node. Only if the cluster's time is wrong, run keysteward cluster set-network --genesis-time.",
+	}
+	if allDiffer {
+		it.title = "The network was reset"
+		it.concerns = everybody
+	}
+	if stops {
+		it.text += " Members whose beacon nodes all differ sign, pay and hand out nothing."
+	} else {
+		it.text += " Such a beacon node is not used."
+	}
+	return []item{it}
+}
+
+// withoutEffects removes the items that would blame pods or nodes for a chain that has not begun, or that was reset. Their grace
+// periods therefore begin at genesis.
+func (s *snapshot) withoutEffects(view *fsm.View, items []item) []item {
+	leader := s.reports[s.cluster.Leader].OtherGenesis
+	wasReset := leader != nil && leader.Stops
+	stalled := waiting.Code(view.DepositStatus().GetCode()) == waiting.ChainStalled
+	return slices.DeleteFunc(items, func(it item) bool {
+		switch it.kind {
+		case attention.KeysUnserved, attention.KeysLackCopies, attention.DutiesMissed:
+			return wasReset || s.at.Before(s.genesis)
+		case attention.DepositsWaiting:
+			return wasReset || stalled && s.at.Before(s.genesis.Add(firstBlockGrace))
+		case attention.DutiesUnknown, attention.ChainWithoutBlocks, attention.PoolStopped:
+			return wasReset
+		}
+		return false
+	})
+}

@@ -1,0 +1,144 @@
+package servertest
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+)
+
+// checkingActivity gives the server a beacon node, and a wait after confirmations.
+func (h *harness) checkingActivity(beforeGenesis bool) {
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.change(func(c *api.Config) {
+		c.Validators.RestAfterProof = time.Hour
+		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
+		c.Validators.BeforeGenesis = func(context.Context) bool { return beforeGenesis }
+	})
+}
+
+// confirmOnlyKey confirms the one key in quarantine, and returns it as it is afterwards.
+func (h *harness) confirmOnlyKey(fields string) (after *fsmpb.Key) {
+	for k := range h.node.View().QuarantinedWithoutPod() {
+		path := fmt.Sprintf("/v1/keys/%#x/confirm-stopped", k.GetPubkey())
+		h.admin(http.MethodPost, path, fmt.Sprintf(`{"fence":%d%s}`, k.GetFence(), fields), http.StatusNoContent)
+		after = h.node.View().Key(k.GetPubkey())
+	}
+	return after
+}
+
+func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
+	t.Parallel()
+	imported := func(h *harness) { h.imports(foreign(h.T, 1)...) }
+	adopted := func(h *harness) { h.node.AdoptKey(testSeed(), 4) }
+	hasSigned := func(h *harness) {
+		secret := foreign(h.T, 1)[0]
+		h.imports(secret)
+		pubkey := secret.PublicKey()
+		history := &fsmpb.SigningHistory{Pubkey: pubkey[:], Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5}}
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: &fsmpb.ImportHistory{
+			Histories: []*fsmpb.SigningHistory{history},
+		}}})
+	}
+	for name, c := range map[string]struct {
+		beforeGenesis bool
+		add           func(*harness)
+		fields        string
+		free          bool
+	}{
+		"imported":                  {true, imported, "", true},
+		"imported with a history":   {true, hasSigned, "", false},
+		"adopted and not named":     {true, adopted, "", false},
+		"adopted and named":         {true, adopted, `,"named":true`, true},
+		"adopted without the check": {true, adopted, `,"withoutChainCheck":true`, true},
+		"imported after genesis":    {false, imported, "", false},
+		"named after genesis":       {false, adopted, `,"named":true`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := seeded(t)
+			h.checkingActivity(c.beforeGenesis)
+			c.add(h)
+			k := h.confirmOnlyKey(c.fields)
+			require.Equal(t, c.free, k.GetState() == fsmpb.KeyState_KEY_STATE_FREE)
+			require.Equal(t, !c.free, fsm.WaitsForChain(k))
+		})
+	}
+}
+
+func TestCheckOnAChainWithoutBlocksBlamesNoBeaconNode(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.checkingActivity(false)
+		report := h.reporting()
+		standsStill := func(head uint64) {
+			report(overview.Report{
+				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
+				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: head, Overdue: true}},
+			})
+			h.pass(time.Minute)
+		}
+		standsStill(90)
+		h.needs("beacon-node")
+		standsStill(0)
+		require.NotContains(h, h.needs("chain-without-blocks")[0].Action, "--without-chain-check", "no check waits")
+
+		h.imports(foreign(h.T, 1)...)
+		h.confirmOnlyKey("")
+		standsStill(90)
+		it := h.needs("chain-without-blocks")[0]
+		require.Contains(h, it.Text, "no blocks after slot 90")
+		require.Contains(h, it.Action, "keys confirm-stopped with --without-chain-check")
+	})
+}
+
+func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		report := h.reporting()
+		genesis := time.Now().Add(time.Hour)
+		h.change(func(c *api.Config) { c.Overview.Genesis = genesis })
+		report(overview.Report{
+			Coverage: []shares.Coverage{{Pool: "default", Unserved: 4}}, Chain: &beacon.Summary{Standstill: &beacon.Standstill{}},
+		})
+		h.pass(59 * time.Minute)
+		h.needs("")
+		require.True(h, genesis.Equal(h.overview().Chain.StartsAt))
+		h.pass(2 * time.Minute)
+		h.needs("keys-unserved")
+		require.Zero(h, h.overview().Chain.StartsAt)
+	})
+}
+
+func TestResetIsOneItem(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		report := h.reporting()
+		odd := []beacon.NodeGenesis{{Host: "a:5052", Time: 200}}
+		report(overview.Report{
+			OtherGenesis:   &beacon.OtherGenesis{Expected: 100, Nodes: odd},
+			BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "another network"}},
+		})
+		h.pass(time.Minute)
+		require.Contains(h, h.needs("network-reset")[0].Text, "a:5052 has 200. Such a beacon node is not used.")
+
+		report(overview.Report{
+			OtherGenesis: &beacon.OtherGenesis{Expected: 100, Nodes: odd, All: true, Stops: true},
+			Failing:      map[string]string{node.NetworkCheck: "reset"}, Chain: &beacon.Summary{Problem: "the head is old"},
+		})
+		it := h.needs("network-reset")[0]
+		require.Equal(h, "The network was reset", it.Title)
+		require.Contains(h, it.Action, "new cluster")
+	})
+}

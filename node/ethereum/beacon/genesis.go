@@ -1,0 +1,151 @@
+package beacon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// genesisInterval is the time between two questions to a beacon node for its genesis time.
+	genesisInterval = 4 * time.Second
+	// recordInterval is the time between two attempts to record the genesis time.
+	recordInterval = 250 * time.Millisecond
+)
+
+// Genesis follows the genesis times of a member's beacon nodes on a custom network. If such a network is started again from the same
+// mnemonic, nothing else tells the two chains apart.
+type Genesis struct {
+	nodes *beaconapi.Nodes
+	// times has the last answer of each beacon node, or 0 before its first. Silence changes nothing, so that an outage neither stops
+	// the cluster nor lets it continue after a reset.
+	times []atomic.Uint64
+	start startCheck
+}
+
+// NewGenesis does not connect to a beacon node. Errors wrap ErrConfig.
+func NewGenesis(cfg Config) (*Genesis, error) {
+	nodes, err := beaconapi.NewNodes(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Genesis{nodes: nodes, times: make([]atomic.Uint64, len(nodes.Clients))}, nil
+}
+
+// Watch asks all beacon nodes until ctx ends. It runs on every member, because every member signs.
+func (g *Genesis) Watch(ctx context.Context) {
+	defer g.nodes.Config.HTTP.CloseIdleConnections()
+	var asking sync.WaitGroup
+	for i, c := range g.nodes.Clients {
+		asking.Go(func() {
+			for {
+				if seconds, err := c.GenesisTime(ctx); err == nil {
+					g.times[i].Store(seconds)
+				}
+				if sleep.For(ctx, genesisInterval) != nil {
+					return
+				}
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// Record is the leader's controller. It records the genesis time whenever the state lacks one, as after an upgrade or a restore.
+func (g *Genesis) Record(ctx context.Context, s Session) error {
+	for sleep.For(ctx, recordInterval) == nil {
+		if recordedGenesis(s.View()) != 0 {
+			continue
+		}
+		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible()}
+		cmd := &fsmpb.Command{Body: &fsmpb.Command_ObserveGenesis{ObserveGenesis: observed}}
+		if observed.GetGenesisTime() == 0 || s.View().Accepts(cmd) != nil {
+			continue
+		}
+		if _, err := s.Propose(ctx, cmd); err != nil {
+			return fmt.Errorf("record the genesis time: %w", err)
+		}
+	}
+	return nil
+}
+
+func recordedGenesis(view *fsm.View) uint64 { return view.Meta().GetNetwork().GetGenesisTime() }
+
+// credible returns the answer that may be recorded, or 0. One odd beacon node must not decide, since its time would stop all members.
+// So the answer must be the time with which this member runs, or without one, that of most beacon nodes.
+func (g *Genesis) credible() uint64 {
+	own := g.nodes.Config.GenesisTime
+	for i := range g.times {
+		seconds := g.times[i].Load()
+		ofMost := 2*g.Answers(seconds) > len(g.times)
+		if seconds != 0 && (seconds == own || own == 0 && ofMost) {
+			return seconds
+		}
+	}
+	return 0
+}
+
+// Answers counts the beacon nodes that have answered this genesis time last.
+func (g *Genesis) Answers(seconds uint64) (count int) {
+	for i := range g.times {
+		if g.times[i].Load() == seconds {
+			count++
+		}
+	}
+	return count
+}
+
+// CheckChain fails while all beacon nodes have another genesis time than the recorded one.
+func (g *Genesis) CheckChain(view *fsm.View) error {
+	recorded := recordedGenesis(view)
+	if recorded == 0 || g.Answers(recorded) > 0 || g.Answers(0) > 0 {
+		return nil
+	}
+	return fmt.Errorf("the network was reset: the beacon nodes have genesis time %d, but the data belongs to the chain of genesis time %d, "+
+		"so a new cluster is needed; see \"The network was reset\" in the runbook", g.times[0].Load(), recorded)
+}
+
+// OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster. Members of different versions exchange it.
+type OtherGenesis struct {
+	// Expected is the recorded time, or without a record, the time with which the member runs.
+	Expected uint64        `json:"expected"`
+	Nodes    []NodeGenesis `json:"nodes"`
+	// All is true if the member has no other beacon node. Stops is true if it therefore signs and hands out nothing.
+	All   bool `json:"all,omitempty"`
+	Stops bool `json:"stops,omitempty"`
+}
+
+// NodeGenesis is the genesis time of one beacon node, in Unix seconds.
+type NodeGenesis struct {
+	Host string `json:"host"`
+	Time uint64 `json:"time"`
+}
+
+// Has reports whether the list has the beacon node. It accepts a nil receiver.
+func (o *OtherGenesis) Has(host string) bool {
+	return o != nil && slices.ContainsFunc(o.Nodes, func(n NodeGenesis) bool { return n.Host == host })
+}
+
+// Others returns nil if no beacon node has answered another genesis time than the expected one.
+func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
+	o := &OtherGenesis{Expected: cmp.Or(recordedGenesis(view), g.nodes.Config.GenesisTime), Stops: g.CheckChain(view) != nil}
+	for i, c := range g.nodes.Clients {
+		if seconds := g.times[i].Load(); seconds != 0 && seconds != o.Expected {
+			o.Nodes = append(o.Nodes, NodeGenesis{c.Host, seconds})
+		}
+	}
+	if o.Expected == 0 || len(o.Nodes) == 0 {
+		return nil
+	}
+	o.All = len(o.Nodes) == len(g.times)
+	return o
+}
