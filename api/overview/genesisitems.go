@@ -101,12 +101,13 @@ func (s *snapshot) withoutEffects(view *fsm.View, items []item) []item {
 	leader := s.reports[s.cluster.Leader].OtherGenesis
 	wasReset := leader != nil && leader.Stops
 	stalled := waiting.Code(view.DepositStatus().GetCode()) == waiting.ChainStalled
+	awaitsFirstBlock := stalled && s.at.Before(s.genesis.Add(firstBlockGrace))
 	return slices.DeleteFunc(items, func(it item) bool {
 		switch it.kind {
 		case attention.KeysUnserved, attention.KeysLackCopies, attention.DutiesMissed:
 			return wasReset || s.at.Before(s.genesis)
 		case attention.DepositsWaiting:
-			return wasReset || stalled && s.at.Before(s.genesis.Add(firstBlockGrace))
+			return wasReset || awaitsFirstBlock
 		case attention.DutiesUnknown, attention.ChainWithoutBlocks, attention.PoolStopped:
 			return wasReset
 		}

@@ -86,8 +86,8 @@ func (g *Genesis) credible() uint64 {
 	own := g.nodes.Config.GenesisTime
 	for i := range g.times {
 		seconds := g.times[i].Load()
-		ofMost := 2*g.Answers(seconds) > len(g.times)
-		if seconds != 0 && (seconds == own || own == 0 && ofMost) {
+		ofMost := own == 0 && 2*g.Answers(seconds) > len(g.times)
+		if seconds != 0 && (seconds == own || ofMost) {
 			return seconds
 		}
 	}

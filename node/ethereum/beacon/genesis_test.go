@@ -140,17 +140,35 @@ func TestGenesisIsToComeOnlyIfNothingContradicts(t *testing.T) {
 		change func(a, b node)
 		want   bool
 	}{
-		"both wait":                        {time.Hour, func(_, _ node) {}, true},
-		"one hangs":                        {time.Hour, func(a, _ node) { a.Hangs = true }, true},
-		"none answers":                     {time.Hour, func(a, b node) { a.Hangs, b.Down = true, true }, false},
-		"stuck at slot 0 after genesis":    {-time.Hour, func(_, _ node) {}, false},
-		"genesis passes during the check":  {time.Second, func(a, _ node) { a.Hangs = true }, false},
-		"wrong clock, one node stuck":      {time.Hour, func(_, b node) { b.HeadSlot = 900 }, false},
-		"wrong clock, both nodes stuck":    {time.Hour, func(a, b node) { a.Intercept, b.Intercept = stuck, stuck }, false},
-		"wrong clock, a node still syncs":  {time.Hour, func(a, b node) { a.Syncing, b.Down = true, true }, false},
-		"the former chain runs":            {time.Hour, func(_, b node) { b.HeadSlot, b.GenesisTime = 900, 100 }, false},
-		"only another genesis is to come":  {time.Hour, func(a, b node) { a.GenesisTime, b.Down = a.GenesisTime+1, true }, false},
-		"only another network is to begin": {time.Hour, func(a, b node) { a.Network.GenesisValidatorsRoot[0], b.Down = 8, true }, false},
+		"both wait": {time.Hour, func(_, _ node) {}, true},
+		"one hangs": {time.Hour, func(a, _ node) { a.Hangs = true }, true},
+		"none answers": {time.Hour, func(a, b node) {
+			a.Hangs = true
+			b.Down = true
+		}, false},
+		"stuck at slot 0 after genesis":   {-time.Hour, func(_, _ node) {}, false},
+		"genesis passes during the check": {time.Second, func(a, _ node) { a.Hangs = true }, false},
+		"wrong clock, one node stuck":     {time.Hour, func(_, b node) { b.HeadSlot = 900 }, false},
+		"wrong clock, both nodes stuck": {time.Hour, func(a, b node) {
+			a.Intercept = stuck
+			b.Intercept = stuck
+		}, false},
+		"wrong clock, a node still syncs": {time.Hour, func(a, b node) {
+			a.Syncing = true
+			b.Down = true
+		}, false},
+		"the former chain runs": {time.Hour, func(_, b node) {
+			b.HeadSlot = 900
+			b.GenesisTime = 100
+		}, false},
+		"only another genesis is to come": {time.Hour, func(a, b node) {
+			a.GenesisTime = a.GenesisTime + 1
+			b.Down = true
+		}, false},
+		"only another network is to begin": {time.Hour, func(a, b node) {
+			a.Network.GenesisValidatorsRoot[0] = 8
+			b.Down = true
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -99,7 +99,8 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 func (f *networkFlags) wanted(args []string) (wire.Network, error) {
 	isCustom := f.custom != wire.Network{}
 	if isCustom == (len(args) > 0) {
-		return f.custom, kit.Usagef("give either the name of a network, or a custom one's --chain-id, --genesis-validators-root or --genesis-time")
+		return f.custom, kit.Usagef("give either the name of a network, " +
+			"or a custom one's --chain-id, --genesis-validators-root or --genesis-time")
 	}
 	if isCustom {
 		return f.custom, nil

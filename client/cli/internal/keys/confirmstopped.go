@@ -114,7 +114,7 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 // checkGenesis refuses --all-adopted before genesis, when no check can show which of those keys other teams run.
 func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client, keys []wire.Key) error {
 	hasAdopted := slices.ContainsFunc(keys, func(k wire.Key) bool { return !k.Imported && !k.Returned })
-	if f.withoutChainCheck || !hasAdopted && !f.allAdopted {
+	if f.withoutChainCheck || (!hasAdopted && !f.allAdopted) {
 		return nil
 	}
 	overview, err := c.Overview(ctx)
