@@ -67,6 +67,7 @@ var onRecord = map[protoreflect.Name]string{
 	"raise_feature_level": "",
 	"checkpoint":          "compares replicas and changes nothing",
 	"set_network":         "",
+	"observe_genesis":     "",
 	"stage_restore":       "", // the first part of a backup
 	"abandon_restore":     "",
 	"finish_restore":      "",
@@ -104,7 +105,6 @@ var onRecord = map[protoreflect.Name]string{
 
 	"tick":               "time passes; what it ends is recorded",
 	"set_deposit_status": "a leader's view of why deposits wait, for people",
-	"observe_genesis":    "a leader's view of the beacon chain; a correction is set_network",
 	"see_final":          "a leader's view of the chain",
 	"observe_validators": "a leader's view of the beacon chain; what follows from it is retire_keys",
 }

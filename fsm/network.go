@@ -111,6 +111,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 func (w clusterTxn) observeGenesis(c *fsmpb.ObserveGenesis) Result {
 	if was := w.meta.GetNetwork(); was.GetGenesisTime() == 0 && c.GetGenesisTime() != 0 {
 		w.meta.Network = withGenesisTime(was, c.GetGenesisTime())
+		w.record("network.observe", w.meta.GetClusterId(), DescribeNetwork(w.meta.GetNetwork()))
 	}
 	return Result{}
 }

@@ -74,6 +74,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"person.suspend":             "Person suspended",
 	"person.link":                "Suspension extended to a subject",
 	"person.resume":              "Suspension lifted",
+	"network.observe":            "Genesis time recorded",
 	"network.set":                "Network corrected",
 	"feature-level.raise":        "Feature level raised",
 	"key.active":                 "Key active after its confirmation",

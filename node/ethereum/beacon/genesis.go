@@ -67,7 +67,9 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 			continue
 		}
 		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible()}
-		cmd := &fsmpb.Command{Body: &fsmpb.Command_ObserveGenesis{ObserveGenesis: observed}}
+		cmd := &fsmpb.Command{
+			Caller: &fsmpb.Caller{Name: "genesis", Role: "duty"}, Body: &fsmpb.Command_ObserveGenesis{ObserveGenesis: observed},
+		}
 		if observed.GetGenesisTime() == 0 || s.View().Accepts(cmd) != nil {
 			continue
 		}
