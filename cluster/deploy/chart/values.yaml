@@ -102,7 +102,8 @@ oidc:
 network:
   # mainnet, hoodi, sepolia or custom. Required for deposits and beaconApi.
   name: ""
-  # Only for the network custom.
+  # Only for the network custom. With beaconApi, none is needed: the servers read the network from a beacon node, and do not
+  # start if a value that you set differs. Without beaconApi, the first three are required.
   custom:
     chainId: 0
     depositContract: ""

@@ -59,10 +59,10 @@
 {{- if and $.Values.beaconApi (not .Values.network.name) -}}
 {{- fail "beaconApi needs network.name" -}}
 {{- end -}}
-{{- if eq .Values.network.name "custom" -}}
+{{- if and (eq .Values.network.name "custom") (not .Values.beaconApi) -}}
 {{- with .Values.network.custom -}}
 {{- if not (and .chainId .depositContract .forkVersion) -}}
-{{- fail "network.custom: chainId, depositContract and forkVersion are required" -}}
+{{- fail "network.custom: chainId, depositContract and forkVersion are required, unless you set beaconApi, from which the servers read them" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

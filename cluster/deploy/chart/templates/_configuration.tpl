@@ -64,10 +64,16 @@ KEYSTEWARD_NETWORK: {{ . | quote }}
 {{- if eq .Values.network.name "custom" }}
 {{- with .Values.network.custom }}
 {{- if or $.Values.deposits.executionRpc $.Values.beaconApi }}
-KEYSTEWARD_CHAIN_ID: {{ int64 .chainId | quote }}
-KEYSTEWARD_DEPOSIT_CONTRACT: {{ .depositContract | quote }}
+{{- with .chainId }}
+KEYSTEWARD_CHAIN_ID: {{ int64 . | quote }}
 {{- end }}
-KEYSTEWARD_FORK_VERSION: {{ .forkVersion | quote }}
+{{- with .depositContract }}
+KEYSTEWARD_DEPOSIT_CONTRACT: {{ . | quote }}
+{{- end }}
+{{- end }}
+{{- with .forkVersion }}
+KEYSTEWARD_FORK_VERSION: {{ . | quote }}
+{{- end }}
 {{- if .confirmations }}
 KEYSTEWARD_CONFIRMATIONS: {{ int64 .confirmations | quote }}
 {{- end }}

@@ -12,7 +12,11 @@ client: lighthouse
 # Set it for mainnet and Hoodi: those images are older than the dates of the Gloas fork, and miss every duty from then on.
 image: ""
 imagePullSecrets: []
+# A name that the client knows, or custom for a network of your own. With "" the client gets no flag for its network.
 network: hoodi
+# For the network custom: a ConfigMap with its config.yaml, and for Lighthouse also deposit_contract_block.txt. It is mounted at
+# /network. With the preset minimal, Lodestar needs LODESTAR_PRESET=minimal in `extraEnv`, and Prysm and Nimbus an `image` built for it.
+networkConfigMap: ""
 # URL of a beacon node's REST API. Required, unless `beaconNodes` is set. Prysm also takes the HOST:PORT of a gRPC API, to which
 # it is slow to reconnect. With two copies of each key, install two releases, each with its own `group` and beacon node.
 beaconNode: ""
@@ -87,6 +91,9 @@ keysteward:
 #   flagPerBeaconNode  repeats an argument with .Values.beaconNode for each beacon node instead
 #   restArgs           are added if the beacon nodes are URLs with http:// or https://
 #   builderArgs        are added if `builder` is true
+#   customNetworkArgs  are added with `networkConfigMap`. On the network custom, a client that has some loses the arguments
+#                      with .Values.network
+#   knowsCustom        keeps those arguments, for a client that takes custom as the name of a network
 #   keyFile            is created empty before the client starts
 #   tokenFile          is where the client writes that API's token. A client without one must poll its public keys at
 #                      http://127.0.0.1:9000
@@ -106,6 +113,7 @@ clients:
       - --http-port=5062
       - --logfile-max-number=0
     builderArgs: [--builder-proposals]
+    customNetworkArgs: [--testnet-dir=/network]
   teku:
     image: consensys/teku:26.10.3
     tokenFile: /data/keymanager/token
@@ -124,6 +132,7 @@ clients:
       - --Xvalidator-api-ssl-enabled=false
       - --log-destination=CONSOLE
     builderArgs: [--validators-builder-registration-default-enabled=true]
+    customNetworkArgs: [--network=/network/config.yaml]
   prysm:
     # Only 7.1.6 was run, which cannot sign blocks remotely from the Gloas fork on.
     image: offchainlabs/prysm-validator:v7.3.2
@@ -144,6 +153,7 @@ clients:
       - --keymanager-token-file=/data/keymanager/token
     restArgs: [--enable-beacon-rest-api]
     builderArgs: [--enable-builder]
+    customNetworkArgs: [--chain-config-file=/network/config.yaml]
   nimbus:
     image: statusim/nimbus-validator-client:multiarch-v26.10.2
     flagPerBeaconNode: true
@@ -159,6 +169,7 @@ clients:
       - --keymanager-port=5062
       - --keymanager-token-file=/var/run/pod/uid
     builderArgs: [--payload-builder=true]
+    customNetworkArgs: [] # It reads the network from its beacon node.
   lodestar:
     image: chainsafe/lodestar:v1.51.0
     tokenFile: /data/token
@@ -172,6 +183,7 @@ clients:
       - --keymanager.port=5062
       - --keymanager.tokenFile=/data/token
     builderArgs: [--builder]
+    customNetworkArgs: [--paramsFile=/network/config.yaml]
   vero:
     # Set `image` to the one that Vero's documentation names. Version 1.3.3 was run.
     tokenFile: /data/token
@@ -185,3 +197,5 @@ clients:
       - --keymanager-api-port=5062
       - --keymanager-api-token-file-path=/data/token
     builderArgs: [--use-external-builder]
+    customNetworkArgs: [--network-custom-config-path=/network/config.yaml]
+    knowsCustom: true

@@ -12,7 +12,7 @@
 {{- $addresses = splitList "," $all }}
 {{- end }}
 
-{{- $args := $client.args }}
+{{- $args := include "validators.argsForNetwork" . | fromJsonArray }}
 {{- $urls := regexFindAll "(^|,) *https?://" $all -1 }}
 {{- if and $client.restArgs $urls }}
 {{- if ne (len $urls) (len (splitList "," $all)) }}
@@ -37,4 +37,31 @@
 - {{ quote . }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The client's `args` as JSON. On a custom network, the flags for its files replace the one with its name. */}}
+{{- define "validators.argsForNetwork" -}}
+{{- $client := get .Values.clients .Values.client }}
+{{- $custom := eq (toString .Values.network) "custom" }}
+{{- $refusesName := and $custom $client.customNetworkArgs (not $client.knowsCustom) }}
+{{- $args := list }}
+{{- range $client.args }}
+{{- $namesNetwork := regexMatch `\.Values\.network\b` . }}
+{{- if or (not $namesNetwork) (and $.Values.network (not $refusesName)) }}
+{{- $args = append $args . }}
+{{- end }}
+{{- end }}
+
+{{- if .Values.networkConfigMap }}
+{{- if not $custom }}
+{{- fail (printf "networkConfigMap is set, but network is %q: set network to custom, or remove networkConfigMap" (toString .Values.network)) }}
+{{- end }}
+{{- if not (hasKey $client "customNetworkArgs") }}
+{{- fail (printf "networkConfigMap is set, but the client has no flags for it: set clients.%s.customNetworkArgs, or upgrade with --reset-then-reuse-values" .Values.client) }}
+{{- end }}
+{{- $args = concat $args $client.customNetworkArgs }}
+{{- else if and $custom $client.customNetworkArgs (not .Values.extraArgs) (regexMatch `\.Values\.network\b` (toJson $client.args)) }}
+{{- fail (printf "%s needs the files of the network custom: set networkConfigMap to a ConfigMap with its config.yaml" .Values.client) }}
+{{- end }}
+{{- toJson $args }}
 {{- end }}

@@ -153,6 +153,9 @@ spec:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
             - {name: pod, mountPath: /var/run/pod, readOnly: true}
+            {{- if .Values.networkConfigMap }}
+            - {name: network, mountPath: /network, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -180,6 +183,10 @@ spec:
                   path: token
         - name: ca
           configMap: {name: {{ $ca | quote }}}
+        {{- with .Values.networkConfigMap }}
+        - name: network
+          configMap: {name: {{ quote . }}}
+        {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
