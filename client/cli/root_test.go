@@ -131,7 +131,7 @@ func TestCompletion(t *testing.T) {
 	t.Parallel()
 	tests := map[string]string{
 		"allocate --layout ":  "lighthouse\nlodestar\nnimbus\nteku\nprysm\n",
-		"allocate --kdf ":     "pbkdf2\nscrypt\n",
+		"allocate --kdf ":     "pbkdf2\nscrypt\nfast\n",
 		"keys list --state ":  "generated\noffered\ndepositing\nfree\nheld\nshared\nresting\nretired\n",
 		"keys list --output ": "table\njson\nyaml\n",
 		"deposits list -o ":   "table\njson\nyaml\n",

@@ -48,7 +48,9 @@ type Options struct {
 	// Rand defaults to crypto/rand.Reader.
 	Rand io.Reader
 
-	// params lets tests use cheaper KDF parameters.
+	// fast is true if KDF was Fast. Only withPassword acts on it, so that no other password can get the few rounds.
+	fast bool
+	// params are the KDF's parameters. Tests set cheaper ones.
 	params *kdfParams
 	// disk lets tests inject file system errors.
 	disk disk
@@ -59,7 +61,11 @@ const maxScryptWorkers = 4
 
 // complete sets defaults, except for the password.
 func (o Options) complete() (Options, error) {
-	if o.KDF == "" {
+	if o.KDF == Fast && o.Password.given() {
+		return Options{}, errFastWithPassword
+	}
+	o.fast = o.KDF == Fast
+	if o.KDF == "" || o.fast {
 		o.KDF = PBKDF2
 	}
 	if o.params == nil {
@@ -93,6 +99,9 @@ func (o Options) kdfModule() kdfModule { return kdfModule{Function: o.KDF, Param
 func (o Options) withPassword() (Options, error) {
 	if o.Password.given() {
 		return o, nil
+	}
+	if o.fast {
+		o.params = &kdfParams{DKLen: derivedLength, C: fastRounds, PRF: pseudorandom}
 	}
 	var err error
 	o.Password, err = RandomPassword(o.Rand)

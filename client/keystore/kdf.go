@@ -4,6 +4,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 
 	"golang.org/x/crypto/scrypt"
@@ -17,13 +18,25 @@ const (
 	PBKDF2 KDF = "pbkdf2"
 	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per derivation.
 	Scrypt KDF = "scrypt"
+	// Fast is PBKDF2 with two rounds, for files that a validator client opens at once. That is safe only with a password that
+	// nobody can guess, so only Write accepts it, and only without Options.Password. It applies to the files whose password
+	// that call generates: a Prysm wallet that is rewritten with its existing password gets the full rounds of PBKDF2.
+	Fast KDF = "fast"
 )
 
-// ParseKDF returns the key derivation function with this name. The error lists the valid names.
+// fastRounds is the number of rounds of Fast. It is that of eth2-val-tools --insecure, whose files the validator clients load.
+const fastRounds = 2
+
+var errFastWithPassword = errors.New("the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
+
+// ParseKDF returns the key derivation function with this name, of those that suit any password. So it refuses Fast. The error
+// lists the valid names.
 func ParseKDF(name string) (KDF, error) {
 	switch kdf := KDF(name); kdf {
 	case PBKDF2, Scrypt:
 		return kdf, nil
+	case Fast:
+		return "", fmt.Errorf("the key derivation %q is only for the keystores of pods: choose one of %s, %s", name, PBKDF2, Scrypt)
 	default:
 		return "", fmt.Errorf("unknown key derivation function %q: choose one of %s, %s", name, PBKDF2, Scrypt)
 	}
@@ -46,6 +59,14 @@ type kdfModule struct {
 	Function KDF       `json:"function"`
 	Params   kdfParams `json:"params"`
 	Message  string    `json:"message"`
+}
+
+// kind is the function, or Fast for PBKDF2 with that few rounds.
+func (m kdfModule) kind() KDF {
+	if m.Function == PBKDF2 && m.Params.C == fastRounds {
+		return Fast
+	}
+	return m.Function
 }
 
 // kdfParams are the parameters of both functions; unused ones are zero and omitted.

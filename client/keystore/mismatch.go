@@ -31,7 +31,8 @@ func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword boo
 		case !m.Layout.isPassword(name) && name != prysmOptions && kdf != "":
 			var has KDF
 			has, err = kdfOf(full)
-			otherKDF = otherKDF || has != kdf
+			rewrittenWallet := m.Layout == Prysm && kdf == Fast && has == PBKDF2
+			otherKDF = otherKDF || (has != kdf && !rewrittenWallet)
 		}
 		if err != nil {
 			return false, false, fmt.Errorf("read folder %s: %w", dir, err)
@@ -65,5 +66,5 @@ func kdfOf(name string) (KDF, error) {
 	if err := json.Unmarshal(raw, &file); err != nil {
 		return "", fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
-	return file.Crypto.KDF.Function, nil
+	return file.Crypto.KDF.kind(), nil
 }

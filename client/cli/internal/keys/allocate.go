@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,10 @@ signed. Import the file before the validator starts. With it, keys of an earlier
 this pod are available as soon as there is proof that it can no longer sign; without it,
 they first wait for the servers' --rest-after-proof, two epochs by default.
 
+With --kdf fast a validator client loads the keystores at once, instead of stretching the
+password for each file. They are as safe, because the command generates a password of 256
+random bits.
+
 With --remote-signer the keys stay in the cluster, and the command writes the
 configuration with which the validator client requests signatures at --signer-url. One pod
 uses either keystores or the remote signer.
@@ -85,7 +90,8 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.shrink, "shrink", false, "give back the pod's last keys if it holds more than --keys (needs --remote-signer)")
 	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
 	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
-	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
+	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2),
+		"key derivation of the keystores: pbkdf2, scrypt (stronger, slower), or fast (loads at once; not with --password-file)")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
 	flags.StringVar(&f.slashingProtection,
 		"slashing-protection", "", "slashing protection file to write (EIP-3076); import it before the validator starts")
@@ -95,7 +101,7 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 		"URL at which the validator client reaches the remote signer, such as that of keysteward signer-proxy (needs --remote-signer)")
 	flags.StringVar(&f.kem, "kem", "mlkem768x25519", "HPKE key encapsulation for received secrets: mlkem768x25519 or x25519")
 	kit.Complete(cmd, "layout", LayoutNames()...)
-	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
+	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt), string(keystore.Fast))
 	kit.Complete(cmd, "kem", "mlkem768x25519", "x25519")
 	_ = cmd.MarkFlagDirname("out")
 	_ = cmd.MarkFlagFilename("slashing-protection")
@@ -124,9 +130,9 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	}
 	p.layout = keystore.Layout(f.layout)
 	var err error
-	p.kdf, err = keystore.ParseKDF(f.kdf)
+	p.kdf, err = f.keyDerivation(cmd)
 	if err != nil {
-		return p, kit.Usagef("--kdf: %w", err)
+		return p, err
 	}
 	p.kem = kems[strings.ToLower(f.kem)]
 	if p.kem == 0 {
@@ -140,6 +146,22 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	}
 	p.password, err = readPassword(f.passwordFile)
 	return p, err
+}
+
+// keyDerivation parses --kdf, and refuses fast for a password that a person may have chosen.
+func (f *allocateFlags) keyDerivation(cmd *cobra.Command) (keystore.KDF, error) {
+	kdf := keystore.KDF(f.kdf)
+	if !slices.Contains([]keystore.KDF{keystore.PBKDF2, keystore.Scrypt, keystore.Fast}, kdf) {
+		return "", kit.Usagef("--kdf %q: choose one of pbkdf2, scrypt, fast", f.kdf)
+	}
+	if kdf != keystore.Fast || f.passwordFile == "" {
+		return kdf, nil
+	}
+	given := "--password-file"
+	if !kit.OnCommandLine(cmd, "password-file") {
+		given = kit.EnvName("password-file")
+	}
+	return "", kit.Usagef("--kdf fast is safe only with a password that this command generates: remove %s, or use --kdf pbkdf2", given)
 }
 
 // checkPodAndLayout checks the flags that every request needs.
