@@ -39,6 +39,7 @@ func TestValidators(t *testing.T) {
 				names = append(names, c.Name)
 			}
 			require.Equal(t, "keys", names[0])
+			require.Contains(t, spec.InitContainers[0].Args, "--kdf=fast")
 			require.Equal(t, "hold", names[len(names)-1], "the lease is renewed last before the validator begins")
 			hold := spec.InitContainers[len(names)-1]
 			require.Equal(t, corev1.ContainerRestartPolicyAlways, *hold.RestartPolicy, "a native sidecar")
@@ -71,6 +72,24 @@ func TestValidators(t *testing.T) {
 			require.Equal(t, variant != ".", written)
 			requireFlags(t, objects)
 		})
+	}
+}
+
+// A default address would get the fees of every block, and the zero address burns them.
+func TestExamplesDoNotStartWithoutFeeRecipient(t *testing.T) {
+	t.Parallel()
+	fromUser := corev1.EnvVar{Name: "FEE_RECIPIENT", ValueFrom: &corev1.EnvVarSource{
+		ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "fee-recipient"}, Key: "address"},
+	}}
+	for _, client := range []string{"lighthouse", "prysm"} {
+		objects, text := kustomized(t, "validators", client)
+		require.NotRegexp(t, "0x[0-9a-fA-F]{40}", text)
+		require.Empty(t, of[corev1.ConfigMap](t, objects, "ConfigMap"), "the user creates it")
+		spec := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec
+		require.Contains(t, spec.Containers[0].Args, "--suggested-fee-recipient=$(FEE_RECIPIENT)")
+		require.Contains(t, spec.Containers[0].Env, fromUser)
+		require.Contains(t, spec.InitContainers[0].Env, fromUser, "no deposits for a pod that cannot start")
+		require.Len(t, spec.InitContainers[0].Env, 4, "the variables of the base stay")
 	}
 }
 

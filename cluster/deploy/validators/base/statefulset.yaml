@@ -39,6 +39,8 @@ spec:
             - --keys=4
             - --out=/keys
             - --layout=lighthouse
+            # The validator loads such keystores at once. They are as safe, because their password is random.
+            - --kdf=fast
           env: &keysteward
             - {name: KEYSTEWARD_SERVER, value: "https://keysteward.keysteward.svc:8200"}
             - {name: KEYSTEWARD_CA_FILE, value: /var/run/keysteward/ca/ca.crt}

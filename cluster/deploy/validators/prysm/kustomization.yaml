@@ -1,5 +1,8 @@
 # The same with Prysm: kubectl apply -k cluster/deploy/validators/prysm
-# Set network, beacon node and fee recipient in the patch. It never ran in a pod.
+# Set network and beacon node in the patch. It never ran in a pod.
+# No pod starts until you name the address that gets the fees of your blocks:
+#
+#   kubectl -n validators create configmap fee-recipient --from-literal=address=0x…
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: validators

@@ -13,9 +13,14 @@ spec:
             - --keys=4
             - --out=/keys
             - --layout=prysm
+            - --kdf=fast
             # The next container imports this file into /keys/prysm-data, which allocate prepares for that. The
             # members must know the network (--network).
             - --slashing-protection=/keys/slashing-protection.json
+          # Only the validator reads this variable. It is here too, so that a pod without it takes no keys and causes no deposits.
+          env:
+            - name: FEE_RECIPIENT
+              valueFrom: {configMapKeyRef: {name: fee-recipient, key: address}}
         # What earlier pods may have signed must be imported before the validator signs: if this fails, the pod does
         # not start. Keep --datadir and --enable-minimal-slashing-protection in both containers: with its other
         # database Prysm disables keys when an import is repeated.
@@ -50,7 +55,10 @@ spec:
             - --accept-terms-of-use
             - --beacon-rpc-provider=beacon.beacon.svc:4000
             # For a pool with a fee recipient, use --config-file instead of this flag (docs/validators/pools.md).
-            - --suggested-fee-recipient=0x0000000000000000000000000000000000000000
+            - --suggested-fee-recipient=$(FEE_RECIPIENT)
+          env:
+            - name: FEE_RECIPIENT
+              valueFrom: {configMapKeyRef: {name: fee-recipient, key: address}}
           resources:
             requests: {cpu: 250m, memory: 256Mi}
             limits: {memory: 1Gi}

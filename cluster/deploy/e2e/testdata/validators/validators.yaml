@@ -21,6 +21,7 @@ spec:
             - --keys=2
             - --out=/keys
             - --layout=lighthouse
+            - --kdf=fast
             - --slashing-protection=/keys/slashing-protection.json
         - name: hold
       containers:
