@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -203,22 +204,54 @@ func TestSilentConnections(t *testing.T) {
 // The number of identified connections is limited too, also before Accept returns them.
 func TestManyConnections(t *testing.T) {
 	t.Parallel()
+	const surplus = 50
 	k := listen(t)
-	for range maxPending + 50 {
-		dialWith(t, k, "P")
+	var conns []net.Conn
+	for range maxPending + surplus {
+		conns = append(conns, dialWith(t, k, "P"))
 	}
-	eventually(t, "all knocked", func() bool {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		return len(k.pending) <= maxPending && k.accepted <= maxPending
-	})
-	k.mu.Lock()
-	k.accepted = maxAccepted // as if that many were open
-	k.mu.Unlock()
-	closed(t, dialWith(t, k, "P"))
+	pending := awaitPending(t, k, conns[len(conns)-1])
+	require.LessOrEqual(t, pending, maxPending)
+	for _, oldest := range conns[:surplus] {
+		closed(t, oldest)
+	}
 	began := time.Now()
 	require.NoError(t, k.Close())
 	require.Less(t, time.Since(began), helloTimeout/2)
+}
+
+// awaitPending waits until the link has accepted a connection, and thereby all earlier ones. It returns how many were
+// pending at that moment.
+func awaitPending(t *testing.T, k *Link, last net.Conn) (pending int) {
+	t.Helper()
+	eventually(t, "the last connection is accepted", func() bool {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		pending = len(k.pending)
+		return slices.ContainsFunc(k.pending, func(c *linkConn) bool { return c.raw.RemoteAddr().String() == last.LocalAddr().String() })
+	})
+	return pending
+}
+
+func TestOpenConnectionsAreLimited(t *testing.T) {
+	t.Parallel()
+	k := listen(t)
+	k.mu.Lock()
+	k.accepted = maxAccepted - 1 // as if that many were open
+	k.mu.Unlock()
+	dialWith(t, k, "P")
+	_, err := k.PeerListener().Accept()
+	require.NoError(t, err)
+
+	// If nothing took the next connection, helloTimeout would close it, with or without the limit.
+	next := make(chan error, 1)
+	go func() {
+		_, err := k.PeerListener().Accept()
+		next <- err
+	}()
+	closed(t, dialWith(t, k, "P"))
+	require.NoError(t, k.Close())
+	require.ErrorIs(t, <-next, net.ErrClosed)
 }
 
 func TestClosedLink(t *testing.T) {

@@ -333,10 +333,13 @@ func TestProbeFindsAClosedPortAndIsNoRejectedConnection(t *testing.T) {
 	follower := open()
 	leader := open()
 	require.False(t, follower.Refuses(t.Context(), leader.Advertised()))
+	// A later connection shows that the probes were accepted. They have ended when it alone is pending.
+	later := dialWith(t, leader, "")
+	awaitPending(t, leader, later)
 	eventually(t, "the probes have ended", func() bool {
 		leader.mu.Lock()
 		defer leader.mu.Unlock()
-		return leader.accepted == 0
+		return len(leader.pending) <= 1
 	})
 	require.Zero(t, testutil.CollectAndCount(leader))
 	require.NoError(t, leader.Close())
