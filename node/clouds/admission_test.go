@@ -97,6 +97,7 @@ func testPolicyComesLater(t *testing.T, s *scene) {
 	s.awaitUp("c")
 
 	old := s.user("c", 0)
+	s.requireMay(old, "c", s.namespace("c"))
 	s.change(withLabels(map[string]string{"team": "b"}))
 	s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)

@@ -30,6 +30,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	c := s.connection(0)
 	list := must(policyObjects(owner(s.View(), s.row("c", 0)), cloud, nil))(t)
 	old := s.user("c", 0)
+	s.requireMay(old, "c", s.namespace("c"))
 	stop()
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
 	_, stop = s.lead(frequentDriftChecks)

@@ -42,6 +42,7 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	require.False(t, fate(true).Deleted)
 
 	user := s.user("c", 0)
+	s.requireMay(user, "c", s.namespace("c"))
 	s.terminateKeeping("c")
 	s.awaitTerminated("c")
 	s.awaitLockedOut(user)

@@ -309,7 +309,12 @@ func testLeaders(t *testing.T, cluster *kubetest.Cluster) {
 	s.remove(forced, 0)
 	_, err := s.client.Pods("leaders-1").Get(t.Context(), ended.Name, metav1.GetOptions{})
 	require.True(t, apierrors.IsNotFound(err), "%v", err)
-	eventually(t, func() bool { return two.Status().Pods >= 0 }, "")
+	for _, p := range []*core.Pod{ended, forced} {
+		eventually(t, func() bool {
+			evidence, _ := two.evidence(s.allocation(p), two.Status().Identity)
+			return evidence.Presence == podproof.Deleted
+		}, "the follower should see the deletion")
+	}
 
 	in := s.begin()
 	lost := atomic.Bool{}
