@@ -24,6 +24,18 @@ type keystoreLoad struct {
 	kdf    keystore.KDF
 }
 
+func (l keystoreLoad) pod(round int) string {
+	return fmt.Sprintf("%s-%s-%d-%d", l.layout, l.kdf, l.keys, round)
+}
+
+// allocateArgs is the command that writes a pod's keystores to a folder of its name.
+func (c *localCluster) allocateArgs(load keystoreLoad, pod string) []string {
+	return []string{
+		"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid", "--keys", strconv.Itoa(load.keys),
+		"--layout", string(load.layout), "--kdf", string(load.kdf), "--out", filepath.Join(c.dir, pod),
+	}
+}
+
 // commandCost is the cost of one run of a command.
 type commandCost struct {
 	elapsed, processor time.Duration
@@ -72,11 +84,8 @@ func (c *localCluster) measureAllocate(ctx context.Context, load keystoreLoad, r
 	var elapsed, processor, repeated []time.Duration
 	peakMiB := 0.0
 	for round := range rounds {
-		pod := fmt.Sprintf("%s-%s-%d-%d", load.layout, load.kdf, load.keys, round)
-		args := []string{
-			"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid", "--keys", strconv.Itoa(load.keys),
-			"--layout", string(load.layout), "--kdf", string(load.kdf), "--out", filepath.Join(c.dir, pod),
-		}
+		pod := load.pod(round)
+		args := c.allocateArgs(load, pod)
 		first, err := c.measureCommand(ctx, args)
 		if err != nil {
 			return nil, err

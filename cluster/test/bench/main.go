@@ -51,6 +51,7 @@ type options struct {
 	holders    int
 
 	signingKeys int
+	loadedKeys  int
 	pageKeys    int
 	sharedKeys  int
 	sharedPods  int
@@ -81,6 +82,7 @@ func main() {
 	flag.IntVar(&o.pods, "pods", 5000, "watched pods")
 	flag.IntVar(&o.holders, "holders", 300, "pods that hold a key and are deleted to measure the proof of termination")
 	flag.IntVar(&o.signingKeys, "signing-keys", 20_000, "keys that use the remote signer; with more, only rates are measured")
+	flag.IntVar(&o.loadedKeys, "loaded-keys", manyKeystores, "keystores that Lodestar loads in the section loading")
 	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.IntVar(&o.sharedKeys, "shared-keys", 100_000, "keys of the shared pool")
 	flag.IntVar(&o.sharedPods, "shared-pods", 100, "pods of the shared pool, each with a signer-proxy process")

@@ -63,6 +63,9 @@ var sections = []section{
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
 	{"keystores", fixedText("keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"), measureKeystores},
+	{"loading", func(o options) string {
+		return fmt.Sprintf("from the request until Lodestar has loaded %d keystores, with and without --kdf fast", o.loadedKeys)
+	}, measureLoading},
 	{"import", func(o options) string {
 		return fmt.Sprintf("importing %d keystores (after creating them)", o.imported)
 	}, func(ctx context.Context, b *bench) error {
