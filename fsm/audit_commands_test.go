@@ -80,6 +80,7 @@ var onRecord = map[protoreflect.Name]string{
 	"allocate_to_signer": "",
 	"decide_signatures":  "each signature is a decision; refusals are recorded once for each pod and reason",
 	"import_history":     "",
+	"confirm_chain":      "",
 	"allow_exits":        "",
 	"pause_signing":      "",
 	"resume_signing":     "",

@@ -55,7 +55,7 @@ type depositTxn struct{ *entryTxn }
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and rememberRemote.
 //   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause (hasOwnPause, markPausedKey,
 //     markPausedKeys).
-//   - Histories: signingHistory.
+//   - Histories: signingHistory and dropSourceBound.
 //   - To restores: rewindHistories and resumeRemote.
 type signingTxn struct{ *entryTxn }
 
