@@ -28,10 +28,19 @@ func (c Chain) check(m *message.Message, now time.Time) error {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
 			ErrRefused, m.GenesisValidatorsRoot, c.GenesisValidatorsRoot)
 	}
+	if m.Block == nil && m.Attestation == nil {
+		return nil
+	}
 	return c.checkEpoch(slotOf(m), now)
 }
 
 func (c Chain) checkEpoch(slot uint64, now time.Time) error {
+	// A key gets no watermark if its former signer stopped before genesis, and that can be this cluster before a restore. The
+	// watermark's margin covers one slot.
+	if early := c.GenesisTime.Sub(now); early > time.Duration(c.SecondsPerSlot)*time.Second {
+		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, and no block or attestation is signed before: correct the clocks",
+			ErrUnavailable, early.Round(time.Second))
+	}
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
 	present := c.slot(now)
 	// The second condition allows for clock skew. It matters on chains with very short epochs, where the tolerated skew can be

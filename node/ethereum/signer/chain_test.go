@@ -18,7 +18,9 @@ func TestMessagesOfOtherChainsAndFarEpochs(t *testing.T) {
 	}
 	require.NoError(t, c.check(block(95), at(32)), "the end of the next epoch")
 	require.ErrorIs(t, c.check(block(96), at(63)), ErrUnavailable)
-	require.NoError(t, c.check(block(1), at(-500)), "before the genesis")
+	require.NoError(t, c.check(block(1), at(-1)), "just before genesis")
+	require.ErrorIs(t, c.check(block(1), at(-2)), ErrUnavailable, "a restore would forget this block, and set no watermark")
+	require.NoError(t, c.check(&message.Message{}, at(-500)), "a registration before genesis")
 	require.NoError(t, c.check(block(3), at(10_000)))
 	require.ErrorIs(t, c.check(&message.Message{HasFork: true, GenesisValidatorsRoot: [32]byte{2}}, at(1)), ErrRefused)
 	require.NoError(t, c.check(&message.Message{}, at(1)), "a registration belongs to no fork")
