@@ -72,7 +72,9 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
 
 		body := fmt.Sprintf(`{"pubkeys":["0x%x"]}`, simKey(movedKey))
-		confirm := func(body string) string { return w.do(access.RoleAdmin, http.MethodPost, confirmChain, body).Body.String() }
+		confirm := func(body string) string {
+			return w.do(access.RoleAdmin, http.MethodPost, confirmChain, body).Body.String()
+		}
 		require.Contains(w, confirm(body), "repeat the command once the chain has a block in epoch")
 		chain.HeadSlot = w.slot
 		failure = beacon.ErrNodesDisagree
@@ -80,7 +82,7 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		failure = errors.New("it is syncing")
 		require.Contains(w, confirm(body), "needs a synced beacon node")
 		failure = nil
-		require.Contains(w, confirm(`{"pool":"main"}`), "followed another chain", "the pool's other keys have voted with later sources")
+		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain", "the pool's other keys have voted with later sources")
 
 		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain+"?dryRun=true", body)).Lowered)
 		require.False(w, w.attestsFrom(justified))

@@ -75,7 +75,7 @@ func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChai
 		return problem.New(problem.WrongState, "nothing was confirmed, because %v: find out which chain is right, and repair the other node", err)
 	}
 	if err != nil {
-		return problem.New(problem.BeaconUnavailable, "nothing was confirmed, because that needs a synced beacon node: %v", err)
+		return problem.New(problem.WrongState, "nothing was confirmed: that needs a synced beacon node, and answers of all: %v", err)
 	}
 	now := chain.timeAt(time.Now())
 	command.HeadSlot = agreed.HeadSlot

@@ -53,9 +53,10 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"ciphertext-invalid":             "invalid encrypted key of {bytes} bytes",
 	"ciphertext-version-not-current": "data encrypted with data key version {version}: expected {current}",
 	"ciphertext-version-outdated":    "data encrypted with data key version {version}: expected {oldest} to {current}",
-	"chain-disproved": "key {key} has signed with source epoch {source}, but the beacon nodes' chain has justified only epoch {justified}: " +
-		"its former signer followed another chain, so nothing was confirmed. Confirm only keys that had other signers, " +
-		"or repeat the command if the chain has just justified that epoch",
+	"chain-disproved": "nothing was confirmed: key {key} has source epoch {source} in its history, but the beacon nodes' chain has " +
+		"justified only epoch {justified}. Either its signer followed another chain, or a version before 0.9.0 or another cluster " +
+		"assumed that source. Such a key must wait until the chain justifies it. Name only the other keys, if their signers " +
+		"followed this chain: keysteward keys show gives those an assumed source",
 	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, but the beacon nodes' head is in epoch {head}: " +
 		"nothing was confirmed; repeat the command once the chain has a block in epoch {epoch} or later",
 	"cloud-action-not-possible":   "cannot {action} {object}, which is {state}: it must be {states}",

@@ -24,10 +24,12 @@ type nodeChain struct {
 	node *beaconapi.Client
 	// err is why the node cannot be used. One that is not synced can still name its justified epoch.
 	err error
+	// silent is set if the node may be on our network, and has named no justified epoch.
+	silent bool
 }
 
-// AgreedChain asks all beacon nodes. It fails unless one is synced, and all synced ones are on the same chain and have
-// justified the same epoch. A node that is not synced disagrees only if it has justified more.
+// AgreedChain asks all beacon nodes. It fails unless all answer, one is synced, and all synced ones are on the same chain and
+// have justified the same epoch. A node that is not synced disagrees only if it has justified more.
 func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	all := make([]nodeChain, len(e.nodes.Clients))
 	var asking sync.WaitGroup
@@ -41,6 +43,10 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	}
 	best := slices.MaxFunc(synced, func(a, b nodeChain) int { return cmp.Compare(a.HeadSlot, b.HeadSlot) })
 	for _, n := range all {
+		if n.silent {
+			return Justified{}, fmt.Errorf("%s does not answer, and may have another chain: repair it, or remove it from --beacon-api: %w",
+				n.node.Host, n.err)
+		}
 		if n.Epoch > best.Epoch || (n.err == nil && n.Epoch < best.Epoch) {
 			return Justified{}, fmt.Errorf("%w: %s has justified epoch %d, and %s epoch %d",
 				ErrNodesDisagree, best.node.Host, best.Epoch, n.node.Host, n.Epoch)
@@ -56,18 +62,20 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 
 // readChain reads the head first, because the justified epoch can only rise meanwhile.
 func readChain(ctx context.Context, c *beaconapi.Client) nodeChain {
-	n := nodeChain{node: c}
+	n := nodeChain{node: c, silent: true}
 	n.HeadSlot, n.err = c.SyncedHead(ctx)
 	if n.err != nil && !errors.Is(n.err, beaconapi.ErrSyncing) {
 		return n
 	}
 	if err := c.CheckNetwork(ctx); err != nil {
 		n.err = err
+		n.silent = !errors.Is(err, beaconapi.ErrForeign)
 		return n
 	}
 	justified, _, err := c.Checkpoints(ctx)
 	n.Epoch = uint64(justified)
-	n.err = cmp.Or(n.err, err)
+	n.err = cmp.Or(err, n.err)
+	n.silent = err != nil && !errors.Is(err, beaconapi.ErrOptimistic)
 	return n
 }
 

@@ -16,11 +16,13 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 	for name, test := range map[string]struct {
 		first, second func(*server)
 		fails         error
+		says          string
 	}{
 		"both agree":                    {},
 		"one lags on the same chain":    {first: func(s *server) { s.HeadSlot = 98 }},
-		"one is down":                   {first: func(s *server) { s.Down = true }},
-		"one hangs":                     {first: func(s *server) { s.Hangs = true }},
+		"one is down":                   {first: func(s *server) { s.Down = true }, says: "remove it from --beacon-api"},
+		"one hangs":                     {first: func(s *server) { s.Hangs = true }, says: "remove it from --beacon-api"},
+		"one is on another network":     {first: func(s *server) { s.Network.ChainID++ }},
 		"one syncs from an old epoch":   {first: func(s *server) { s.Syncing, s.FinalizedEpoch = true, 0 }},
 		"both sync":                     {first: syncing, second: syncing, fails: beaconapi.ErrSyncing},
 		"one has justified less":        {first: func(s *server) { s.FinalizedEpoch = 0 }, fails: ErrNodesDisagree},
@@ -46,6 +48,10 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 			e, err := NewExits(Config{URL: urls[0], Fallbacks: urls[1:], Network: testNetwork, Timeout: 6 * time.Second})
 			require.NoError(t, err)
 			agreed, err := e.AgreedChain(t.Context())
+			if test.says != "" {
+				require.ErrorContains(t, err, test.says)
+				return
+			}
 			require.ErrorIs(t, err, test.fails)
 			if err == nil {
 				require.Equal(t, Justified{HeadSlot: 99, Epoch: 2}, agreed)
