@@ -40,8 +40,9 @@ func (s *snapshot) standstillItems(view *fsm.View) []item {
 		"make sure that no other validator has them: a key that signs in two places is slashed. Then "
 	it := item{
 		kind: attention.ChainWithoutBlocks, concerns: everybody, title: "The chain has no blocks",
-		text:   withReason("Genesis was at "+s.genesis.UTC().Format(forkTimeLayout), s.standstill.String()),
-		action: "Check that the validators of the genesis state run, and that the beacon node has peers and an execution client.",
+		text: withReason("Genesis was at "+s.genesis.UTC().Format(forkTimeLayout), s.standstill.String()),
+		action: "Check that the validators of the genesis state run, and that the beacon node has peers and an execution client. " +
+			"A client that now imports the file of allocate --slashing-protection cannot attest: see the runbook.",
 	}
 	switch {
 	case view.RestoreOpen():

@@ -93,7 +93,7 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	if err != nil {
 		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
-	f.Done(cmd, result, "%s confirmed; free after the usual wait", format.Plural(len(keys), "key"))
+	f.Done(cmd, result, "%s confirmed; free after the usual wait, or at once before genesis", format.Plural(len(keys), "key"))
 	if paused := slices.DeleteFunc(slices.Clone(keys), func(k wire.Key) bool { return k.Pause.Scope != "key" }); len(paused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this does not end the pause of %s, such as %s (%s): keysteward status says what does\n",
 			format.Plural(len(paused), "key"), paused[0].Pubkey, paused[0].Pause.Reason)

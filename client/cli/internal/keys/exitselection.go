@@ -100,6 +100,14 @@ func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
 	return keys, nil
 }
 
+func staysWhenPoolExits(k wire.Key) bool {
+	unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
+	noValidator := unpaid && k.ValidatorIndex == nil
+	// Teams that share a mnemonic retire each other's keys.
+	othersRunIt := k.RetiredReason == "exported" || (k.RetiredReason == "operator" && isAdopted(k))
+	return isExiting(k.ValidatorStatus) || noValidator || othersRunIt
+}
+
 // ofPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
 func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 	keys, err := r.poolKeys()
@@ -107,11 +115,7 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		return nil, err
 	}
 	total := len(keys)
-	keys = slices.DeleteFunc(keys, func(k wire.Key) bool {
-		unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
-		noValidator := unpaid && k.ValidatorIndex == nil
-		return isExiting(k.ValidatorStatus) || noValidator || k.RetiredReason == "exported"
-	})
+	keys = slices.DeleteFunc(keys, staysWhenPoolExits)
 	// The servers learn validator indexes with a delay. Keys without a known index are sorted to the front, because any of
 	// them could turn out to have the lowest index.
 	slices.SortStableFunc(keys, func(a, b wire.Key) int { return cmp.Compare(knownIndex(a), knownIndex(b)) })
@@ -145,7 +149,7 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		return validators[:r.count], nil
 	}
 	if left := total - len(validators); left > 0 || r.count > 0 {
-		r.meter.Say(fmt.Sprintf("pool %s has %s; left out: %s without a validator index, exported, or already exiting",
+		r.meter.Say(fmt.Sprintf("pool %s has %s; left out: %s without a validator index, exported, adopted and retired, or already exiting",
 			r.pool, format.Plural(len(validators), "validator"), format.Plural(left, "key")))
 	}
 	return validators, nil

@@ -55,7 +55,8 @@ index, however young; the column OBSTACLE says from when it is valid.
 --out writes each signed exit to a file instead, as Lido's ejector reads them. Existing
 files are kept, so repeating the command adds only the missing ones.
 
---pool without public keys takes all of the pool's validators that do not exit yet.
+--pool without public keys takes all of the pool's validators that do not exit yet, except
+exported keys, and adopted keys that an operator has retired.
 
 Signed and submitted exits both count toward the servers' --max-exits-per-day.
 
