@@ -17,7 +17,8 @@ import (
 // restore lists pods in the same way (restore_keystores.go).
 //
 // The end of a pod's quarantine takes the pod off every list. If the pod has no allocation left, nothing watches it, and an
-// operator confirms its stop with a release. A pause ends with its last pod, unless it has a further reason (OutlastsBlock).
+// operator confirms its stop with a release. A pause ends with its last pod, unless it has a further reason or comes from a
+// restore (OutlastsBlock).
 
 // indexFormerHolder has the pauses that list one pod by that pod, and all that list several under severalPods.
 const indexFormerHolder = "former_holder"
@@ -41,13 +42,13 @@ func formerHolderKey(p *fsmpb.Pause) []byte {
 }
 
 // FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a retirement or a restore. A key
-// that a restore has discarded has only its public key.
+// that a restore has discarded has only its public key, and [NoPool].
 func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
 		for p := range v.Pauses() {
 			for _, pod := range p.GetPods() {
 				pubkey, _ := hex.DecodeString(strings.TrimPrefix(p.GetTarget().GetName(), "0x"))
-				if !yield(cmp.Or(v.Key(pubkey), &fsmpb.Key{Pubkey: pubkey}), pod) {
+				if !yield(cmp.Or(v.Key(pubkey), &fsmpb.Key{Pubkey: pubkey, Origin: unplaced << termsBits}), pod) {
 					return
 				}
 			}

@@ -70,25 +70,44 @@ func TestKeyWithTwoFormerHoldersWaitsForBoth(t *testing.T) {
 	r.ok(confirmStop("a", "2", 500))
 	require.Equal(t, []keystore{{key: hexName(key), pod: "ns/a 1"}}, listedKeystores(r.View()))
 	r.ok(confirmStop("a", "1", 0))
-	require.Nil(t, r.View().Pause(KeyTarget(key)))
+	require.Empty(t, listedKeystores(r.View()))
+	r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, WaitMs: 500})
 	r.ok(&fsmpb.Tick{ElapsedMs: 499})
 	require.Zero(t, r.keysIn(stateFree))
 	r.ok(&fsmpb.Tick{ElapsedMs: 1})
 	require.Equal(t, 1, r.keysIn(stateFree))
 }
 
-// Below [GenesisLevel], the pause of a restore does not record whether it has a further reason.
-func TestPauseOfAnEarlierRestoreOutlastsItsPod(t *testing.T) {
+// Only a resume checks whether the key still signs.
+func TestPauseOfARestoreOutlastsItsPod(t *testing.T) {
 	t.Parallel()
-	r := newReplicaAt(t, HistoryLevel)
+	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
+		r := newReplicaAt(t, level)
+		key := r.unused(1)[0]
+		backup := r.View()
+		r.ask("a", "1", 1)
+		r.restoreAndConfirm(backup)
+		r.ok(&fsmpb.RaiseFeatureLevel{Level: GenesisLevel})
+		r.ok(confirmStop("a", "1", 500))
+		require.Empty(t, listedKeystores(r.View()))
+		require.NotNil(t, r.View().Pause(KeyTarget(key)))
+		r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, CheckChain: true})
+		require.True(t, WaitsForChain(r.View().Key(key)))
+	}
+}
+
+func TestSecondRestoreKeepsTheOperatorsReason(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
 	key := r.unused(1)[0]
-	backup := r.View()
+	first := r.View()
 	r.ask("a", "1", 1)
-	r.restoreAndConfirm(backup)
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: GenesisLevel})
+	r.restoreAndConfirm(first)
+	second := r.View()
+	r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(key)), Reason: "leaked"})
+	r.restoreAndConfirm(second)
 	r.ok(confirmStop("a", "1", 0))
-	require.Empty(t, listedKeystores(r.View()))
-	require.NotNil(t, r.View().Pause(KeyTarget(key)))
+	require.Equal(t, "had its keystore in pod ns/a (UID 1) until it stopped; also: leaked", r.View().Pause(KeyTarget(key)).GetReason())
 }
 
 func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
@@ -119,6 +138,7 @@ func TestHistoryOfAdoptedKeyNamesItsPodAfterEachRestore(t *testing.T) {
 		}
 		require.Len(t, former, 1, "the pod can sign even if the cluster lacks the key")
 		require.Equal(t, key, former[0].GetPubkey())
+		require.Equal(t, NoPool, r.View().PoolOf(former[0]), "a pause of the default pool must not name the pod")
 
 		r.ok(search(0, 1, true, 0))
 		restore := "restore.finish " + r.View().Meta().GetClusterId()

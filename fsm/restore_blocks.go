@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -115,7 +116,22 @@ func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	if !alike {
 		kept = outlastingBlock(kept)
 	}
+	if !alike && w.follows(mergedPausesKeepReasons) {
+		kept.Reason = joinReasons(kept.GetReason(), p.GetReason())
+	}
 	mustInsert(w.txn, tablePauses, kept)
+}
+
+// joinReasons adds the parts of another reason that the first lacks. Those about pods come back with the pods.
+func joinReasons(reason, other string) string {
+	const also = "; also: "
+	parts := strings.Split(reason, also)
+	for part := range strings.SplitSeq(other, also) {
+		if !slices.Contains(parts, part) && !strings.HasPrefix(part, hadKeystore) {
+			parts = append(parts, part)
+		}
+	}
+	return truncate(strings.Join(parts, also))
 }
 
 func strictness(p *fsmpb.Pause) int {

@@ -174,4 +174,6 @@ const (
 	retiredGenesisKeysNeedNoPool rule = GenesisLevel
 	// Every pause forgets a pod that is proven stopped, also if it has several pods or reasons, or comes from a restore.
 	pausesForgetStoppedPods rule = GenesisLevel
+	// If a restore keeps the backup's pause of a target, it adds the reasons of the discarded one.
+	mergedPausesKeepReasons rule = GenesisLevel
 )

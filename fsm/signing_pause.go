@@ -215,6 +215,8 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	}
 }
 
+const hadKeystore = "had its keystore in pod "
+
 // These texts end the reason that a pause has for each of its pods. The last is the shortest, so it never displaces a further reason.
 const (
 	whenRetired   = "when it was retired"
@@ -223,7 +225,7 @@ const (
 )
 
 func keystoreReason(pod *fsmpb.Pod, when string) string {
-	return "had its keystore in pod " + podName(pod) + " (UID " + pod.GetUid() + ") " + when
+	return hadKeystore + podName(pod) + " (UID " + pod.GetUid() + ") " + when
 }
 
 // pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
@@ -244,7 +246,8 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 		p = outlastingBlock(present)
 	}
 	if w.follows(pausesForgetStoppedPods) {
-		p.OutlastsBlock = present != nil && !endsWithItsPods(present)
+		// A restore does not check paused keys for activity, so its pause must end with a resume, which does.
+		p.OutlastsBlock = byRestore || (present != nil && !endsWithItsPods(present))
 	}
 	p.Cause = fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
 	p.Block = cmp.Or(p.GetBlock(), block)
@@ -257,8 +260,8 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	}
 }
 
-// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the wait of c in either case, because
-// the pause may end earlier than that wait.
+// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the wait of c, because the last of
+// several pods may end the pause earlier. If only a resume can end it, that starts the wait, together with its check of the chain.
 func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeSigning) {
 	if endsWithItsPods(old) && len(old.GetPods()) == 1 {
 		w.endPause(old, c, "pod "+podName(pod)+" was proven to have stopped")
@@ -270,7 +273,7 @@ func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeS
 		p.Reason = strings.ReplaceAll(p.GetReason(), keystoreReason(pod, when), keystoreReason(pod, untilStopped))
 	}
 	mustInsert(w.txn, tablePauses, p)
-	if k := w.view().PausedKey(p.GetTarget()); k != nil {
+	if k := w.view().PausedKey(p.GetTarget()); k != nil && !p.GetOutlastsBlock() {
 		w.keys().confirmStoppedElsewhere(copyKey(k), c)
 	}
 	w.record("signing.pause", TargetName(p.GetTarget()), p.GetReason())

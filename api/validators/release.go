@@ -33,7 +33,9 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 // because the key has left its allocation.
 func hasKeystoreOfOthers(c access.Caller, view *fsm.View, podUID string) bool {
 	for k, pod := range view.FormerHolders() {
-		if pod.GetUid() == podUID && !c.InPool(view.PoolOf(k)) {
+		// The pool of a key that a restore has discarded is unknown, and no release ends its pause.
+		isKnown := view.Key(k.GetPubkey()) != nil
+		if isKnown && pod.GetUid() == podUID && !c.InPool(view.PoolOf(k)) {
 			return true
 		}
 	}
