@@ -26,6 +26,7 @@ var failingSeeds = map[string]int{
 	"doubtful payments wait":      45,
 	"dropped choices count":       4,
 	"exports carry over":          119,
+	"exports keep the assumption": 796,
 	"fee recipients are named":    4,
 	"groups are suspended":        4,
 	"holds carry over":            0,

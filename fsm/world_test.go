@@ -100,6 +100,8 @@ var rareHistories = []string{
 		"wait remote duties",
 	"remote lead mine lead stall wait wait backup restore-last confirm wait wait confirm-chain elsewhere stray duties follow resume " +
 		"wait duties",
+	// The servers' beacon node has not seen the epoch that a former signer used as its source.
+	"remote lead mine lead stall wait elsewhere duties resume duties confirm-chain confirm-chain confirm-chain confirm-chain wait duties",
 	// A new cluster revokes a token, and then gets a newer backup that has it.
 	"grant-all backup create-token backup total-loss revoke-token restore-last confirm",
 	// Two backups come from different histories, or lack what only the lost disks knew.

@@ -13,6 +13,14 @@ import (
 func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 	t.Parallel()
 	syncing := func(s *server) { s.Syncing = true }
+	syncingAt := func(s *server, finalized uint64) {
+		s.Syncing = true
+		s.FinalizedEpoch = finalized
+	}
+	lagsElsewhere := func(s *server) {
+		s.Blocks[0].Slot = 97
+		s.HeadSlot = 97
+	}
 	for name, test := range map[string]struct {
 		first, second func(*server)
 		fails         error
@@ -23,12 +31,12 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 		"one is down":                   {first: func(s *server) { s.Down = true }, says: "remove it from --beacon-api"},
 		"one hangs":                     {first: func(s *server) { s.Hangs = true }, says: "remove it from --beacon-api"},
 		"one is on another network":     {first: func(s *server) { s.Network.ChainID++ }},
-		"one syncs from an old epoch":   {first: func(s *server) { s.Syncing, s.FinalizedEpoch = true, 0 }},
+		"one syncs from an old epoch":   {first: func(s *server) { syncingAt(s, 0) }},
 		"both sync":                     {first: syncing, second: syncing, fails: beaconapi.ErrSyncing},
 		"one has justified less":        {first: func(s *server) { s.FinalizedEpoch = 0 }, fails: ErrNodesDisagree},
-		"one syncs, but justified more": {first: func(s *server) { s.Syncing, s.FinalizedEpoch = true, 2 }, fails: ErrNodesDisagree},
+		"one syncs, but justified more": {first: func(s *server) { syncingAt(s, 2) }, fails: ErrNodesDisagree},
 		"one has another head":          {first: func(s *server) { s.Blocks[1].Root = beacontest.Root{3} }, fails: ErrNodesDisagree},
-		"one lags on another chain":     {first: func(s *server) { s.Blocks[0].Slot, s.HeadSlot = 97, 97 }, fails: ErrNodesDisagree},
+		"one lags on another chain":     {first: lagsElsewhere, fails: ErrNodesDisagree},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
