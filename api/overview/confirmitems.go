@@ -86,10 +86,16 @@ func (s *snapshot) confirmationItems() (items []item) {
 	return items
 }
 
-// adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a beacon node is syncing.
+// adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a beacon node is syncing, or
+// has fallen silent while it was against.
 func (s *snapshot) adviceOnSyncing() string {
 	for _, r := range s.signers() {
 		for _, v := range r.Views {
+			if v.Against {
+				return " Beacon node " + v.Host + " was against before it fell silent, and stays so until it agrees again. Start it and its " +
+					"execution client, and wait until they have caught up. If its logs show that it rejected no block, " +
+					"you can instead replace it in --beacon-api, and restart the members one by one."
+			}
 			if v.State == beacon.ViewSyncing {
 				return " Beacon node " + v.Host + " counts as against while it or its execution client catches up, because one that " +
 					"rejects an invalid chain looks the same. Wait until it has caught up. If its logs show that it rejects no block, " +

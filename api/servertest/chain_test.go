@@ -113,6 +113,11 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is syncing", Count: 1, First: now, Last: now},
 		}})
 		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up", h.needs("attestation-refused")[0].Action)
+		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSilent, Against: true}}
+		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
+			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is silent", Count: 1, First: now, Last: now},
+		}})
+		require.Contains(h, h.needs("attestation-refused")[0].Action, "b was against before it fell silent")
 
 		report(overview.Report{Confirmation: confirmation})
 		h.needs("")

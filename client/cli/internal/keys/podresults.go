@@ -34,7 +34,7 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		g.Row(pod.Namespace+"/"+pod.Pod, faultsOf(r), r.SoleKeys, inUse, partOf(r.BlocksAsked, r.BlocksDue),
 			partOf(r.BlocksLanded, r.BlocksSigned), partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
-	g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
+	g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them. Only --beacon-api shows that.")
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
 		g.Note("No other pod serves a pod's sole keys as well. Before you stop it, make sure that a pod without faults can take them.")
 	}

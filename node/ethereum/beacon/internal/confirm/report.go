@@ -32,6 +32,8 @@ type View struct {
 	Source string `json:"source,omitempty"`
 	Target string `json:"target,omitempty"`
 	Detail string `json:"detail,omitempty"`
+	// Against is set in the state [ViewSilent] if the node still counts as against, because it was when it last answered.
+	Against bool `json:"against,omitempty"`
 }
 
 // Doubt summarizes the attestations that were signed although too few beacon nodes confirmed their checkpoints. Detail
@@ -95,6 +97,7 @@ func (w *witness) view() View {
 	switch {
 	case w.silent:
 		v.State = ViewSilent
+		v.Against = w.dissents
 		v.Detail = "no answer in time"
 		if w.failure != nil {
 			v.Detail = w.failure.Error()
