@@ -20,14 +20,21 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/crypto"
 	"github.com/ethereum/go-ethereum/params"
+
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 const (
 	loopback   = "127.0.0.1"
 	chainID    = 32382 // no public network has it
 	configFile = "beacon-config.yaml"
+	// depositsFile has the validators of a genesis state that is made of the cluster's keys.
+	depositsFile = "genesis-deposits.json"
 	// genesisDelay lets all programs start before the first slot.
 	genesisDelay = 5 // slots
+	// seedGenesisDelay also lets the cluster start, search its seed and give the keys to a pod.
+	seedGenesisDelay = 20 // slots
+	forkVersion      = "0x10000038"
 )
 
 var depositContract = params.HoodiChainConfig.DepositContractAddress
@@ -72,8 +79,6 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 			"--rpc-host", loopback, "--rpc-port", rpc, "--http-host", loopback, "--http-port", api,
 			"--execution-endpoint", "http://"+net.JoinHostPort(loopback, engine), "--jwt-secret", d.Path("jwt"),
 			"--slots-per-archive-point", strconv.FormatUint(d.FirstSlot(1), 10))...), // the judge reads old states
-		d.launchInterop(ctx, "control", 0, ControlKeys),
-		d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys),
 	)
 }
 
@@ -98,7 +103,16 @@ func (d *Devnet) launchInterop(ctx context.Context, name string, first, count in
 }
 
 func (d *Devnet) writeGenesis(ctx context.Context) error {
-	d.genesis = time.Now().Add(genesisDelay * d.Slot).Truncate(time.Second)
+	delay := genesisDelay * d.Slot
+	validators := []string{"--num-validators", strconv.Itoa(ControlKeys + OutsideKeys)}
+	if d.SeedKeys > 0 {
+		if err := d.writeSeedDeposits(ctx); err != nil {
+			return err
+		}
+		delay = seedGenesisDelay * d.Slot
+		validators = []string{"--num-validators", "0", "--deposit-json-file", d.Path(depositsFile)}
+	}
+	d.genesis = time.Now().Add(delay).Truncate(time.Second)
 	values := map[string]string{
 		"PRESET": d.Preset, "SECONDS": fmt.Sprint(d.Slot.Seconds()), "FORK_EPOCH": strconv.Itoa(ForkEpoch),
 		"CHAIN_ID": strconv.Itoa(chainID), "CONTRACT": depositContract.Hex(),
@@ -118,14 +132,30 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 			return err
 		}
 	}
-	err = Run(ctx, d.Prysm[prysmctl], "testnet", "generate-genesis", "--fork", "electra", "--chain-config-file", d.Path(configFile),
-		"--num-validators", strconv.Itoa(ControlKeys+OutsideKeys), "--genesis-time", strconv.FormatInt(d.genesis.Unix(), 10),
+	generate := []string{
+		"testnet", "generate-genesis", "--fork", "electra", "--chain-config-file", d.Path(configFile),
+		"--genesis-time", strconv.FormatInt(d.genesis.Unix(), 10), "--output-ssz", d.Path("genesis.ssz"),
 		"--geth-genesis-json-in", d.Path("genesis.json"), "--geth-genesis-json-out", d.Path("genesis.json"),
-		"--output-ssz", d.Path("genesis.ssz"))
-	if err != nil {
+	}
+	if err := Run(ctx, d.Prysm[prysmctl], append(generate, validators...)...); err != nil {
 		return fmt.Errorf("create the genesis state (if Prysm's preset is not %s, set PRESET): %w", d.Preset, err)
 	}
 	return nil
+}
+
+// writeSeedDeposits creates the mnemonic that the cluster will get, and the deposit data of its first keys.
+func (d *Devnet) writeSeedDeposits(ctx context.Context) error {
+	var entropy [32]byte
+	_, _ = rand.Read(entropy[:]) // never fails
+	mnemonic, err := validator.NewMnemonic(entropy)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(d.Nodes.MnemonicFile(), []byte(mnemonic.Reveal()+"\n"), 0o600); err != nil {
+		return err
+	}
+	return Run(ctx, d.Program, "deposit-data", "--mnemonic-file", d.Nodes.MnemonicFile(), "--network", "custom", "--fork-version", forkVersion,
+		"--count", strconv.Itoa(d.SeedKeys), "--withdrawal-address", d.Nodes.FundedAddress().Hex(), "--out", d.Path(depositsFile))
 }
 
 // executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up to Osaka.

@@ -46,7 +46,8 @@ type Devnet struct {
 	running map[string]<-chan struct{} // programs that must not end
 }
 
-// Start starts a new chain, waits until it finalizes, and starts the cluster. It reports its progress to out.
+// Start starts a new chain, waits until it finalizes, and starts the cluster. With [Options.SeedKeys] it starts the cluster at once,
+// before genesis. It reports its progress to out.
 func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	d := &Devnet{Options: o, running: map[string]<-chan struct{}{}}
 	fmt.Fprintln(out, "building keysteward and geth (first run: a few minutes)")
@@ -63,13 +64,8 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	}
 	fmt.Fprintf(out, "starting geth and Prysm in %s: preset %s, epochs of %v\n", o.Dir, o.Preset, d.EpochTime())
 	err = d.startChain(ctx, geth)
-	if err == nil {
-		err = d.makeFirstDeposit(ctx)
-	}
-	if err == nil {
-		// Before that, the nodes would take earlier deposits from events, which genesis validators lack.
-		fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n", d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
-		err = d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })
+	if err == nil && o.SeedKeys == 0 {
+		err = d.runUntilFinality(ctx, out)
 	}
 	if err == nil {
 		err = d.startNodes(ctx)
@@ -78,6 +74,20 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+// runUntilFinality starts the interop validators. Nodes that start after the first finality take earlier deposits from the beacon
+// state, as on a public network.
+func (d *Devnet) runUntilFinality(ctx context.Context, out io.Writer) error {
+	err := errors.Join(d.launchInterop(ctx, "control", 0, ControlKeys), d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys))
+	if err != nil {
+		return err
+	}
+	if err := d.makeFirstDeposit(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n", d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
+	return d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })
 }
 
 // open locks an empty folder. An earlier chain cannot continue: a beacon node without peers stays on its old head.
@@ -104,11 +114,18 @@ func (d *Devnet) open(ctx context.Context) (err error) {
 
 // startNodes gives no flag that the beacon node can answer.
 func (d *Devnet) startNodes(ctx context.Context) error {
+	err := d.Await(ctx, "the beacon node", 2, func() bool {
+		_, err := Ask[struct{}](ctx, d, "/eth/v1/beacon/genesis", "")
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
 	beacon := []string{"--beacon-api", d.BeaconAPI}
 	if d.BeaconFlags != nil {
 		beacon = d.BeaconFlags(d.BeaconAPI)
 	}
-	err := d.Nodes.Start(ctx, local.ClusterChain{RPC: d.ExecutionRPC}, func(i int) []string {
+	err = d.Nodes.Start(ctx, local.ClusterChain{RPC: d.ExecutionRPC}, func(i int) []string {
 		signer, _ := url.Parse(d.Nodes.Signers()[i])
 		return slices.Concat([]string{
 			"--signer-addr", signer.Host,

@@ -133,7 +133,7 @@ func depositToRetirement(t *testing.T, p *pod) {
 	p.await(t, "the retirement", 5, func() bool { return len(p.keysIn(t, wire.KeyStateRetired)) >= len(ended) })
 	require.ElementsMatch(t, ended, p.keysIn(t, wire.KeyStateRetired))
 	p.keysteward(t, "deposits", "verify", "--execution-rpc", p.ExecutionRPC, "--deposit-contract", depositContract.Hex(),
-		"--fork-version", "0x10000038")
+		"--fork-version", forkVersion)
 }
 
 // refusal matches what Prysm logs if it gets no signature, or if an import has disabled a key.

@@ -39,6 +39,9 @@ type Options struct {
 	BeaconFlags func(beaconAPI string) []string
 	// NodeFlags are further flags of all nodes.
 	NodeFlags []string
+	// SeedKeys, unless it is 0, is the number of keys of the cluster's mnemonic that make up the genesis state, in place of the
+	// interop keys. Nothing signs for them until the caller starts a pod.
+	SeedKeys int
 }
 
 // ReadOptions reads the environment that the Makefile sets, and finds Prysm. Relative paths begin at root.

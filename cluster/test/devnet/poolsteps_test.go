@@ -154,7 +154,7 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 	flags = append(flags, o.flags...) // The chart's key file is left out, because Prysm 7.1.6 can hang with one.
 	token := s.Path(p.name + "-token")
 	s.keysteward(s.T, "tokens", "create", p.name, "--pod", p.name, "--pool", poolName,
-		"--max-keys", strconv.Itoa(OutsideKeys), "--out", token)
+		"--max-keys", strconv.FormatInt(max(OutsideKeys, s.size), 10), "--out", token)
 	proxy := []string{
 		"signer-proxy", "--pool", poolName, "--pod", p.name,
 		"--signer", strings.Join(s.Nodes.Signers(), ","), "--token-file", token, "--ca-file", s.Nodes.CA(), "--listen", p.listen,
