@@ -104,9 +104,10 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	require.NoError(t, err)
 	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
-	// Members, clouds' keys, and values that depend on the time of the restore differ.
+	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded leader can still have shown
+	// why deposits waited before they were resumed.
 	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
-		`|\.(instance|statusctxid|resources\[\d\]\.name)$`)
+		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$`)
 	restored := readAnswers(t, from.file(restoredFile))
 	dropPausesFromAfterTheBackup(restored)
 	c.requireSameAnswers(c.nodes.APIs()[0], restored, runtimeValues, waitReason, displayText, others)
@@ -128,9 +129,17 @@ func restoreReleasedBackup(t *testing.T, from release) {
 // dropPausesFromAfterTheBackup removes the pauses of keys whose keystores left the cluster after the backup. The release restored
 // the backup over that cluster, but an empty one cannot know of them.
 func dropPausesFromAfterTheBackup(a answers) {
+	isLater := func(pause any) bool { return strings.Contains(fmt.Sprint(pause), "/after-the-backup ") }
 	if answer, has := a["/v1/signing/pauses"].(map[string]any); has {
 		pauses, _ := answer["pauses"].([]any)
-		answer["pauses"] = slices.DeleteFunc(pauses, func(p any) bool { return strings.Contains(fmt.Sprint(p), "/after-the-backup ") })
+		answer["pauses"] = slices.DeleteFunc(pauses, isLater)
+	}
+	page, _ := a["/v1/keys"].(map[string]any)
+	keys, _ := page["keys"].([]any)
+	for _, k := range keys {
+		if key, _ := k.(map[string]any); isLater(key["pause"]) {
+			delete(key, "pause")
+		}
 	}
 }
 
