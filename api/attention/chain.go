@@ -72,7 +72,7 @@ var (
 	ChainWithoutBlocks = declare(Kind{
 		code: "chain-without-blocks", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "the-chain-has-no-blocks",
-		when: "keys or a restore wait for a check on a chain without recent blocks, or the chain has no block an epoch after genesis",
+		when: "the chain has no recent blocks while keys wait for a check or because of a restore, or it has none an epoch after genesis",
 	})
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: critical, area: wire.AreaCluster,

@@ -47,7 +47,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil {
 		next.outlook = outlookAt(next.chain.Outlook, next.at, s.cfg.Epoch)
-		next.standstill = next.explainedStandstill(view)
+		next.standstill = next.explainedStandstill(view, s.cfg.Epoch)
 	}
 	if next.chain != nil && next.chain.Problem != "" && next.standstill == nil {
 		items = append(items, item{

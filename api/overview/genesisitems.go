@@ -18,15 +18,20 @@ import (
 // firstBlockGrace is how long after genesis the execution chain may take to show its first block.
 const firstBlockGrace = time.Minute
 
+// epochsAfterRestore is how long the remote signer may still refuse duties after a restore was confirmed.
+const epochsAfterRestore = 3
+
 // explainedStandstill returns the chain's standstill if the cluster's own keys may be its cause. Otherwise the beacon node is the
 // likelier one.
-func (s *snapshot) explainedStandstill(view *fsm.View) *beacon.Standstill {
+func (s *snapshot) explainedStandstill(view *fsm.View, epoch time.Duration) *beacon.Standstill {
 	still := s.chain.Standstill
 	if still == nil {
 		return nil
 	}
 	neverBegan := still.Head == 0 && still.Overdue
-	if neverBegan || s.unchecked > 0 || view.RestoreOpen() {
+	confirmed := time.UnixMilli(view.Meta().GetRestore().GetConfirmedWallMs())
+	signerWaits := view.RestoreOpen() || s.at.Before(confirmed.Add(epochsAfterRestore*epoch))
+	if neverBegan || s.unchecked > 0 || signerWaits {
 		return still
 	}
 	return nil
@@ -51,6 +56,10 @@ func (s *snapshot) standstillItems(view *fsm.View) []item {
 	case s.unchecked > 0:
 		it.text = withReason("The check for activity of "+format.Plural(s.unchecked, "key")+" in quarantine cannot end", s.standstill.String())
 		it.action = unlessStuck + "repeat keysteward keys confirm-stopped with --without-chain-check."
+	case s.standstill.Head > 0:
+		it.text = withReason("The restore was just confirmed", s.standstill.String())
+		it.action = "If the blocks must come from this cluster's keys, wait: they sign within three epochs of the confirmation. " +
+			"Otherwise compare with another beacon node, because yours may be stuck."
 	}
 	return []item{it}
 }

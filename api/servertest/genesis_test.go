@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -100,6 +101,32 @@ func TestCheckOnAChainWithoutBlocksBlamesNoBeaconNode(t *testing.T) {
 		it := h.needs("chain-without-blocks")[0]
 		require.Contains(h, it.Text, "no blocks after slot 90")
 		require.Contains(h, it.Action, "keys confirm-stopped with --without-chain-check")
+	})
+}
+
+func TestWaitAfterARestoreBlamesNoBeaconNode(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.checkingActivity(false)
+		report := h.reporting()
+		standsStill := func() {
+			report(overview.Report{
+				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
+				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: 90, Overdue: true}},
+			})
+			h.pass(time.Minute)
+		}
+		h.change(func(c *api.Config) { c.Overview.Epoch = 384 * time.Second })
+		h.node.Clock = func() int64 { return time.Now().UnixMilli() }
+		h.node.restored()
+		const confirmation = `{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":true}`
+		require.Equal(h, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmation).Code)
+		standsStill()
+		require.Contains(h, h.needs("chain-without-blocks")[0].Action, "within three epochs")
+
+		h.pass(20 * time.Minute)
+		standsStill()
+		h.needs("beacon-node")
 	})
 }
 
