@@ -66,7 +66,7 @@ var brokenRules = map[string]brokenRule{
 	"a source is assumed":         {"signing_slashing.go", "case a.GetSource() < h.GetAssumedSource():", "case false:"},
 	"exports keep the assumption": {"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext"},
 	"a lagging head is refused":   {"signing_source.go", "case bound.GetHeadEpoch() < epoch:", "case false:"},
-	"a change ends the bound":     {"signing_slashing.go", "h.GetAssumedSource(),\n", "h.GetAssumedSource(), SourceBound: h.GetSourceBound(),\n"},
+	"a change ends the bound":     {"signing_slashing.go", "AssumedSource: h", "SourceBound: h.GetSourceBound(), AssumedSource: h"},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

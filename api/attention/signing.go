@@ -100,7 +100,8 @@ var (
 	SourceNotJustified = declare(Kind{
 		code: "source-not-justified", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "keys-wait-for-the-chain",
-		when:  "for two epochs the chain has stayed below the [source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify)",
+		when: "for two epochs the chain has stayed below the " +
+			"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify)",
 		notes: []string{"It replaces the items about missed duties of these keys' pods and pools."},
 	})
 	SigningPaused = declare(Kind{

@@ -102,7 +102,8 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	wasForPods := p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD || p.GetBlock() == fsmpb.Pause_BLOCK_IN_POD
 	if wasForPods && len(p.GetPods()) == 0 {
 		it.title = "A key stays paused after its former pod has stopped"
-		it.action = "The pause comes from a restore, or has a further reason. Resume once no reason is left. If the key runs elsewhere, it is slashed."
+		it.action = "The pause comes from a restore, or has a further reason. Resume once no reason is left. " +
+			"If the key runs elsewhere, it is slashed."
 	}
 	return it
 }

@@ -82,7 +82,7 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		failure = errors.New("it is syncing")
 		require.Contains(w, confirm(body), "needs a synced beacon node")
 		failure = nil
-		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain", "the pool's other keys have voted with later sources")
+		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain", "the other keys have later sources")
 
 		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain+"?dryRun=true", body)).Lowered)
 		require.False(w, w.attestsFrom(justified))

@@ -32,7 +32,7 @@ type networkCache struct {
 // readNetworkCache returns nil if the file is missing or damaged.
 func readNetworkCache(dataDir string) *networkCache {
 	c := &networkCache{dataDir: dataDir}
-	text, err := os.ReadFile(filepath.Join(dataDir, networkFile)) //nolint:gosec // the node's own folder
+	text, err := os.ReadFile(filepath.Join(dataDir, networkFile))
 	if err != nil || json.Unmarshal(text, &c.values) != nil || c.values == nil {
 		return nil
 	}

@@ -40,7 +40,9 @@ func withBrokenWebhook(w http.ResponseWriter, r *http.Request) {
 			Extra:    map[string]authentication.ExtraValue{extraPodName: {"keysteward-0"}, extraPodUID: {"u"}},
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(review)
+		if err := json.NewEncoder(w).Encode(review); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
 	}
 }
 

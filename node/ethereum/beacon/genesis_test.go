@@ -162,7 +162,7 @@ func TestGenesisIsToComeOnlyIfNothingContradicts(t *testing.T) {
 			b.GenesisTime = 100
 		}, false},
 		"only another genesis is to come": {time.Hour, func(a, b node) {
-			a.GenesisTime = a.GenesisTime + 1
+			a.GenesisTime++
 			b.Down = true
 		}, false},
 		"only another network is to begin": {time.Hour, func(a, b node) {

@@ -121,7 +121,9 @@ func (f *confirmChainFlags) ask(cmd *cobra.Command, a *kit.App, planned wire.Con
 }
 
 // confirmChain sends the requests, and sums up the answers until one fails.
-func confirmChain(ctx context.Context, c *client.Client, requests []wire.ChainConfirmation, dryRun bool) (sum wire.ConfirmedChain, _ error) {
+func confirmChain(
+	ctx context.Context, c *client.Client, requests []wire.ChainConfirmation, dryRun bool,
+) (sum wire.ConfirmedChain, _ error) {
 	for _, keys := range requests {
 		answer, err := c.ConfirmChain(ctx, keys, dryRun)
 		if err != nil {
