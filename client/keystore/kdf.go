@@ -19,7 +19,7 @@ const (
 	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per derivation.
 	Scrypt KDF = "scrypt"
 	// Fast is PBKDF2 with two rounds, for files that a validator client opens at once. That is safe only with a password that
-	// nobody can guess, so only Write accepts it, and only without Options.Password. It applies to the files whose password
+	// cannot be guessed, so only Write accepts it, and only without Options.Password. It applies to the files whose password
 	// that call generates: a Prysm wallet that is rewritten with its existing password gets the full rounds of PBKDF2.
 	Fast KDF = "fast"
 )

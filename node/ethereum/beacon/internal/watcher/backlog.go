@@ -138,7 +138,7 @@ func (w *Watcher) recordOf(ctx context.Context, c *beaconapi.Client, epoch uint6
 	for i := range w.clock.PerEpoch {
 		empty[epoch*w.clock.PerEpoch+i] = true
 	}
-	delete(empty, 0) // Nobody proposes in the slot of genesis.
+	delete(empty, 0) // The slot of genesis has no proposer.
 	for _, b := range r.blocks {
 		delete(empty, b.Slot)
 	}

@@ -47,7 +47,7 @@ func TestNoDutiesAreReadBeforeGenesis(t *testing.T) {
 	require.Nil(t, w.watcher.Summary().Standstill, "a beacon node that is down says nothing about the chain")
 }
 
-func TestGenesisBlockIsNobodysProposal(t *testing.T) {
+func TestGenesisBlockCountsAsNoProposal(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 1)
 	w.Clock = func() int64 { return 0 }
