@@ -47,11 +47,12 @@ func TestRunATestNetwork(t *testing.T) {
 	n.follow("1. Create the genesis state")
 	n.startChain()
 	n.follow("2. Install Keysteward", "3. Put your keys into a pool", "4. Start the validators")
+	n.awaitServed(n.genesis[:ownGenesisKeys])
 	require.True(t, time.Now().Before(n.chain.Start(0)), "the pods got their keys after genesis")
 	require.NoError(t, sleep.For(t.Context(), time.Until(n.chain.Start(0))))
 	require.ElementsMatch(t, n.genesis[:ownGenesisKeys], n.attestInFirstSlot())
 
-	require.Contains(t, n.status(), "Keys wait for a confirmation")
+	n.await(printedCommand{text: "keysteward status", output: []string{"…Keys wait for a confirmation…"}})
 	n.follow("Share the mnemonic")
 	n.await(printedCommand{text: "keysteward status | grep -c 'Keys wait for a confirmation'", output: []string{"0"}})
 
@@ -60,7 +61,7 @@ func TestRunATestNetwork(t *testing.T) {
 	paid := strings.Fields(n.must(`keysteward deposits list -o json | jq -r '.deposits[].pubkey'`))
 	require.Len(t, paid, addedKeys)
 	require.NotContains(t, n.genesis, paid[0])
-	require.ElementsMatch(t, slices.Concat(n.genesis[:ownGenesisKeys], paid), n.pollKeys())
+	n.awaitServed(slices.Concat(n.genesis[:ownGenesisKeys], paid))
 
 	n.beacon.Set(func(b *beacontest.Node) { b.GenesisTime += 3600 })
 	n.await(printedCommand{text: "keysteward status -o json", output: []string{`…"network-reset"…`}})
@@ -68,7 +69,7 @@ func TestRunATestNetwork(t *testing.T) {
 	n.writeValues(0)
 	n.startChain()
 	n.follow("2. Install Keysteward", "3. Put your keys into a pool", "4. Start the validators")
-	require.ElementsMatch(t, n.genesis[:ownGenesisKeys], n.pollKeys())
+	n.awaitServed(n.genesis[:ownGenesisKeys])
 }
 
 // testNetwork is the reader's folder, and what she has started.
@@ -225,6 +226,13 @@ func (n *testNetwork) pollKeys() []string {
 	return slices.Collect(maps.Keys(served))
 }
 
+// awaitServed waits until the pods serve exactly these keys. The status counts a key as shared before a proxy has asked for it.
+func (n *testNetwork) awaitServed(keys []string) {
+	require.EventuallyWithT(n.t, func(c *assert.CollectT) {
+		require.ElementsMatch(c, keys, n.pollKeys())
+	}, patience, 500*time.Millisecond)
+}
+
 // attestInFirstSlot returns the keys for which a pod got that signature.
 func (n *testNetwork) attestInFirstSlot() []string {
 	signed := map[string]bool{}
@@ -247,12 +255,6 @@ func (n *testNetwork) await(command printedCommand) {
 		out, _ := n.shell(command.text) // The status fails while something needs attention.
 		require.Regexp(c, command.pattern(), out)
 	}, 2*patience, 500*time.Millisecond, command.text)
-}
-
-func (n *testNetwork) status() string {
-	out, _ := n.shell("keysteward status")
-	n.t.Log(out)
-	return out
 }
 
 func (n *testNetwork) must(command string) string {
