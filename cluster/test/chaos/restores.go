@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,19 +174,27 @@ func (x *restoreRound) awaitOffer(ctx context.Context) error {
 func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []string) {
 	var said nodeState
 	_ = await.For(ctx, workTime, errUnsettled, func() bool {
-		chain, err := x.cluster.ledger.Read(ctx)
-		err = cmp.Or(err, x.clients.owners.placeAdopted(ctx, x.operator))
-		if err == nil {
-			said, err = x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
-		}
-		found = []string{fmt.Sprint(err)}
-		if err == nil {
-			found = x.clients.owners.mismatches(chain, said)
-		}
+		found, said = x.comparePools(ctx)
 		return len(found) == 0
 	})
 	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), x.clients.sharers.figures())
 	return append(x.cluster.referee.blameDelay(found...), x.clients.poolViolations(ctx)...)
+}
+
+// comparePools reads the chain last, so that it has the deposit of every key that the node has given to a pod.
+func (x *restoreRound) comparePools(ctx context.Context) (found []string, said nodeState) {
+	if err := x.clients.owners.placeAdopted(ctx, x.operator); err != nil {
+		return []string{err.Error()}, said
+	}
+	said, err := x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
+	if err != nil {
+		return []string{err.Error()}, said
+	}
+	chain, err := x.cluster.ledger.Read(ctx)
+	if err != nil {
+		return []string{err.Error()}, said
+	}
+	return x.clients.owners.mismatches(chain, said), said
 }
 
 // loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that was recovered from the
