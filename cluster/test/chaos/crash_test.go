@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,36 +12,53 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// The worst case of each kind: a leader is killed after it logged a transaction but before it sent it; a leader is
-// paused; an isolated leader continues with a transaction that is not logged. make crash runs all cases.
+// worstCrashes has the worst case of each kind: a leader is killed after it logged a transaction but before it sent it; a leader
+// is paused; an isolated leader continues with a transaction that is not logged. make crash runs all cases.
+var worstCrashes = []crash{
+	{point: deposits.PointLogged, fault: crashKill, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
+	{
+		point: deposits.PointSent, fault: crashPause, resume: afterElection, heal: afterAllocation, keysBefore: []int64{1, 2},
+		keysDuring: []int64{1},
+	},
+	{
+		point: deposits.PointSigned, fault: crashIsolate, resume: immediately, heal: afterElection, keysBefore: []int64{1, 2},
+		keysDuring: []int64{1},
+	},
+}
+
 func TestDepositsSurviveTheirLeaders(t *testing.T) {
 	t.Parallel()
+	err := playWorstCrashes(t)
+	for attempt := 1; attempt < attempts && errors.Is(err, errDoubts); attempt++ {
+		t.Logf("attempt %d of %d could not judge: %v", attempt, attempts, err)
+		err = playWorstCrashes(t)
+	}
+	require.NoError(t, err)
+}
+
+// playWorstCrashes fails the test on a violation. It returns an error if it could not judge.
+func playWorstCrashes(t *testing.T) (unjudged error) {
+	t.Helper()
 	p := program{keysteward: programs.Path(t, "keysteward-failpoints"), geth: programs.Path(t, "geth"), nodes: 3, crash: true}
 	s, err := startCluster(t.Context(), p, t.TempDir())
-	require.NoError(t, err)
-	t.Cleanup(func() {
+	if err != nil {
+		return s.referee.unjudged(err)
+	}
+	defer func() {
 		if t.Failed() {
-			for _, name := range []string{"n1", "n2", "n3", "geth"} {
+			for _, name := range []string{"n1", "n2", "n3"} {
 				t.Logf("log of %s:\n%s", name, s.Nodes.LogTail(name))
 			}
 		}
 		require.NoError(t, s.close(t.Context()))
-	})
+	}()
 	d := newDepositors(s)
-	for _, c := range []crash{
-		{point: deposits.PointLogged, fault: crashKill, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
-		{
-			point: deposits.PointSent, fault: crashPause, resume: afterElection, heal: afterAllocation, keysBefore: []int64{1, 2},
-			keysDuring: []int64{1},
-		},
-		{
-			point: deposits.PointSigned, fault: crashIsolate, resume: immediately, heal: afterElection, keysBefore: []int64{1, 2},
-			keysDuring: []int64{1},
-		},
-	} {
+	for _, c := range worstCrashes {
 		require.Empty(t, s.crash(t.Context(), c, d), "%s", c)
-		require.NoError(t, s.referee.unjudged(nil))
+		if s.referee.hasDoubts() {
+			return s.referee.unjudged(nil)
+		}
 	}
 	require.Empty(t, s.verify(t.Context()))
-	require.NoError(t, s.referee.unjudged(nil))
+	return s.referee.unjudged(nil)
 }
