@@ -47,11 +47,11 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 	f.BoolVar(&o.assignmentsPublic, "assignments-public", false, "serve /assignments without authentication")
 }
 
-func (o *callerOptions) check() error {
+func (o *callerOptions) check(statefulSet string) error {
 	switch {
 	case o.rateLimit < 0:
 		return fmt.Errorf("--rate-limit %d is negative", o.rateLimit)
-	case o.kubernetes != "" && len(o.pods) == 0:
+	case o.kubernetes != "" && len(o.pods) == 0 && statefulSet == "":
 		return errors.New("--kubernetes needs --pods: which pods may request keys")
 	case o.kubernetes == "" && len(o.pods) > 0:
 		return errors.New("--pods needs --kubernetes, which verifies pod tokens")
@@ -95,9 +95,9 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	return nil
 }
 
-// addPods lets pods authenticate with their tokens. It does nothing without --kubernetes.
+// addPods lets pods authenticate with their tokens. It does nothing without --pods.
 func (o *callerOptions) addPods(c *access.Config, server *components) (err error) {
-	if o.kubernetes == "" {
+	if len(o.pods) == 0 {
 		return nil
 	}
 	c.AllowedNamespaces = o.allowedNamespaces

@@ -77,7 +77,7 @@ type components struct {
 	clouds  *clouds.Controller
 	// withoutClouds keeps the controller of logical clouds from running.
 	withoutClouds bool
-	// reviewer and podTokens are nil without --kubernetes.
+	// reviewer and podTokens are nil without --pods.
 	reviewer  *kubernetes.Reviewer
 	podTokens *podtoken.Cache
 	// pods is nil without --witness kubernetes.

@@ -131,8 +131,9 @@ func (o *options) check() error {
 			return err
 		}
 	}
-	if err := errors.Join(o.checkTimes(), o.callers.check(), o.signIn.check(), o.quarantine.checkWitness(o.callers.kubernetes),
-		o.statefulSet.check(o.callers.kubernetes), o.backup.check(), o.observability.check()); err != nil {
+	if err := errors.Join(o.checkTimes(), o.callers.check(o.statefulSet.name), o.signIn.check(),
+		o.quarantine.checkWitness(o.callers.kubernetes), o.statefulSet.check(o.callers.kubernetes),
+		o.backup.check(), o.observability.check()); err != nil {
 		return err
 	}
 	if err := o.listen.check(); err != nil {
@@ -223,7 +224,7 @@ func (o *options) warn(log *slog.Logger) {
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
 		log.Warn("only tokens from the cluster state are accepted; a new cluster has none: set --token-hashes or --tls-client-ca")
 	}
-	if o.callers.kubernetes != "" && len(o.deposits.rpc) > 0 && !o.deposits.off() && o.deposits.maxPerDay == 0 {
+	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.off() && o.deposits.maxPerDay == 0 {
 		log.Warn("no daily deposit limit for pods: set --max-deposits-per-day", "pods", o.callers.pods)
 	}
 }
