@@ -25,8 +25,9 @@ type Patcher interface {
 	Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions) (*corev1.Secret, error)
 }
 
-// Renew replaces each certificate that [Ensure] has created and that is in the last third of its lifetime, or has expired. The
-// successor has a new key and the same CA. Renew creates and deletes no Secret, and one that fails does not hold up the others.
+// Renew replaces each certificate that [Ensure] has created and that is in the last third of its lifetime, has expired, or lacks
+// a host of the plan. The successor has a new key and the same CA. Renew creates and deletes no Secret, and one that fails does
+// not hold up the others.
 // It needs permission to get the CAs' Secrets, and to get and patch those of the certificates. Repeating it is safe.
 func Renew(ctx context.Context, secrets Patcher, p Plan, now time.Time, output io.Writer) error {
 	if err := p.Check(); err != nil {
@@ -74,11 +75,13 @@ func (r renewal) renew(ctx context.Context, c certificate) error {
 	if err != nil {
 		return err
 	}
-	if due := renewalTime(old); r.now.Before(due) {
+	due := renewalTime(old)
+	early := r.now.Before(due)
+	if early && len(missingHosts(old, c.request)) == 0 {
 		r.print("kept %s: valid until %s, due for renewal at %s", c.secret, stamp(old.NotAfter), stamp(due))
 		return nil
 	}
-	if end := authority.Certificate.NotAfter; !end.After(old.NotAfter) {
+	if end := authority.Certificate.NotAfter; !early && !end.After(old.NotAfter) {
 		return fmt.Errorf("%w: Secret %s cannot be renewed, because the CA in %s is valid only until %s: replace the CA",
 			ErrCertificate, c.secret, c.caSecret, stamp(end))
 	}

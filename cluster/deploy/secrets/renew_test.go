@@ -79,7 +79,7 @@ func (in *installation) requireValid(t *testing.T, name, host string, age time.D
 func TestCertificatesStayValidForYears(t *testing.T) {
 	t.Parallel()
 	in := install(t, plan())
-	in.plan.APINames = []string{"new"}
+	in.plan.APINames = nil
 	renewals := map[string]int{}
 	for age := time.Duration(0); age <= 1000*day; age += 10 * day {
 		changed, err := in.renewAfter(t, age)
@@ -92,8 +92,26 @@ func TestCertificatesStayValidForYears(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]int{"ks-admin": 16, "ks-api-tls": 4, "ks-raft-tls": 4}, renewals)
-	for _, host := range []string{"new", "ks-leader", "127.0.0.1"} {
+	for _, host := range []string{"ks-leader", "127.0.0.1"} {
 		in.requireValid(t, "ks-api-tls", host, 1000*day)
+	}
+}
+
+func TestNewHostIsAddedAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, age := range []time.Duration{day, pki.AuthorityLifetime - 60*day} {
+		in := install(t, plan())
+		_, err := in.renewAfter(t, age)
+		require.NoError(t, err)
+		in.plan.APINames = []string{"keys.example.org", "2001:db8::1"}
+		for _, want := range [][]string{{"ks-api-tls"}, nil} {
+			changed, err := in.renewAfter(t, age)
+			require.NoError(t, err)
+			require.Equal(t, want, changed)
+		}
+		for _, host := range []string{"keys.example.org", "2001:db8::1", "ks-leader"} {
+			in.requireValid(t, "ks-api-tls", host, age)
+		}
 	}
 }
 

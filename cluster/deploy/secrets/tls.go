@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,12 +100,14 @@ func (s *store) check(secret *corev1.Secret, r pki.Request, now time.Time) error
 	if now.After(renewalTime(leaf)) {
 		s.print("NOTE: %s expires soon or has expired: see Certificates in docs/start/kubernetes.md", secret.Name)
 	}
-	for _, host := range r.Hosts {
-		if err := leaf.VerifyHostname(host); err != nil {
-			s.print("NOTE: %s is not valid for %s", secret.Name, host)
-		}
+	for _, host := range missingHosts(leaf, r) {
+		s.print("NOTE: %s is not valid for %s", secret.Name, host)
 	}
 	return nil
+}
+
+func missingHosts(leaf *x509.Certificate, r pki.Request) []string {
+	return slices.DeleteFunc(slices.Clone(r.Hosts), func(host string) bool { return leaf.VerifyHostname(host) == nil })
 }
 
 func leafOf(secret *corev1.Secret) (*x509.Certificate, error) {
