@@ -34,7 +34,8 @@ exist.
 The Helm chart and the kustomize base run this command as a Job.`
 
 const renewCertificatesHelp = `Renew the certificates that init-secrets has created, once they are in the last
-third of their lifetime or have expired. Give it the flags of init-secrets.
+third of their lifetime, have expired, or lack a name of --hosts or --api-names.
+Give it the flags of init-secrets.
 
 Each certificate gets a new key from the same CA, and keeps its host names. Nodes
 use it without a restart. No Secret is created or deleted, and those of other
