@@ -63,7 +63,7 @@ func (r *reader) loseEverything(t *testing.T, b *beacon) {
 	t.Helper()
 	values := fmt.Sprintf("backups: {every: 1h, to: s3://backups/e2e, "+
 		"s3: {region: us-east-1, secret: s3, endpoint: %q, pathStyle: true, caKey: ca.crt}}", r.startBucket(t))
-	r.runs(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml")
+	r.runs(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml", "cp cluster/deploy/start/keysteward.yaml VALUES")
 	require.NotContains(t, r.runs(t, r.recipe(t, "operate/restores.md", "Backups on Kubernetes")...), "keysteward init")
 	var backup string
 	await(t, time.Minute, "the bucket has a backup", func(c *assert.CollectT) {
