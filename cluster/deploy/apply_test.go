@@ -129,6 +129,10 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 		t.Parallel()
 		a.testUpgrades(t)
 	})
+	t.Run("public name", func(t *testing.T) {
+		t.Parallel()
+		a.testNewPublicName(t)
+	})
 	t.Run("scale", func(t *testing.T) {
 		t.Parallel()
 		a.testScaling(t)

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: keysteward
-description: Assigns Ethereum validator keys to pods, each key to one pod only
+description: Gives Ethereum validator keys to pods, and kubeconfigs to people
 type: application
 # appVersion is the tag of the image; `make image` also tags the version.
 version: 0.9.0

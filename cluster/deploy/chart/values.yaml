@@ -41,6 +41,8 @@ witness:
 # Pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches all; the first match
 # applies. Each new key costs a deposit. :remote allows keys with the remote signer only. :pool allows only this pool, and
 # can be repeated: once you have named pools, give every rule one.
+# With [], as in a cluster that is only for kubeconfigs, the members may read no pods or nodes. The witness is then the
+# operator, and there is no Service for the leader.
 pods:
   - validators/validator=4
 # Namespaces whose pods may request keys and are watched; the service account can read pods only there. They must
@@ -65,7 +67,7 @@ maxExitsPerDay: 0
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
-# Followers forward API requests to the leader instead of redirecting them. Set it behind an ingress or a load balancer.
+# Followers forward API requests to the leader instead of redirecting them. publicNames and ingress imply it.
 forwardToLeader: false
 # Serve /assignments without authentication.
 assignmentsPublic: false
@@ -195,7 +197,8 @@ initJob:
   ttlSecondsAfterFinished: 600
   annotations: {}
 
-# CronJob that renews the certificates of initJob in the last third of their lifetime. It changes no other Secret.
+# CronJob that renews the certificates of initJob in the last third of their lifetime, or when they lack a name.
+# It changes no other Secret.
 renewal:
   enabled: true
   # Default: every hour, or every minute if a lifetime is shorter than a day.
@@ -222,9 +225,25 @@ resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 1Gi}
 
+# Host names or IP addresses at which people reach the API, besides the host of oidc.redirectUrl. The API's certificate gets
+# them all. After an upgrade, the next run of `renewal` adds new ones to the certificate of initJob.
+publicNames: []
+# Ingress for the host of oidc.redirectUrl and the host names in publicNames. Its controller must reach the pods with TLS 1.3:
+# see "Ingress and proxies" in docs/start/kubernetes.md.
+ingress:
+  enabled: false
+  # Default: the default class of the Kubernetes cluster.
+  className: ""
+  # Secret with the certificate that people's browsers get. Default: the controller's own.
+  tlsSecret: ""
+  # They are added to the chart's annotations for ingress-nginx, and override those.
+  annotations: {}
+
 service:
   type: ClusterIP
   annotations: {}
+  # Port for the API besides 8200, such as 443 with the type LoadBalancer. 0: none.
+  publicPort: 0
 # Service for the leader only, for callers that cannot reach pods by name.
 leaderService:
   type: ClusterIP

@@ -46,7 +46,9 @@ extraVolumes: [{name: kms, emptyDir: {}}]
 extraVolumeMounts: [{name: kms, mountPath: /var/run/kms}]
 podAnnotations: {a: b}
 podLabels: {c: d}
-service: {annotations: {x: "yes"}}
+service: {annotations: {x: "yes"}, publicPort: 443}
+publicNames: [keys.example.org, 192.0.2.7]
+ingress: {enabled: true, className: nginx, tlsSecret: public-tls, annotations: {a: b}}
 priorityClassName: high
 imagePullSecrets: [{name: pull}]
 sessionDuration: 1h

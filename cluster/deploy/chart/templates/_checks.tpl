@@ -6,6 +6,13 @@
 {{- include "keysteward.checkScale" . -}}
 {{- include "keysteward.checkLease" . -}}
 {{- include "keysteward.checkMetadata" . -}}
+{{- include "keysteward.checkPublic" . -}}
+{{- if and (not .Values.pods) .Values.allowedNamespaces -}}
+{{- fail "allowedNamespaces needs pods: with pods [], no pod may request keys" -}}
+{{- end -}}
+{{- if and (not .Values.pods) (ne .Values.leaderService.type "ClusterIP") -}}
+{{- fail "leaderService needs pods: with pods [], the leader may not label its pod. Use service and publicNames instead" -}}
+{{- end -}}
 {{- if and .Values.logicalClouds.enabled .Values.logicalClouds.disabled -}}
 {{- fail "logicalClouds: enabled and disabled exclude each other" -}}
 {{- end -}}

@@ -9,8 +9,12 @@ KEYSTEWARD_LOG_REQUESTS: {{ .Values.log.requests | quote }}
 {{- with .Values.tracing.endpoint }}
 KEYSTEWARD_OTLP_ENDPOINT: {{ . | quote }}
 {{- end }}
+{{- if .Values.pods }}
 KEYSTEWARD_WITNESS: {{ .Values.witness.kind | quote }}
 KEYSTEWARD_PODS: {{ join "," .Values.pods | quote }}
+{{- else }}
+KEYSTEWARD_WITNESS: "operator"
+{{- end }}
 {{- with .Values.maxExitsPerDay }}
 KEYSTEWARD_MAX_EXITS_PER_DAY: {{ int64 . | quote }}
 {{- end }}
@@ -18,7 +22,7 @@ KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
 KEYSTEWARD_RATE_LIMIT: {{ int .Values.rateLimit | quote }}
 KEYSTEWARD_ASSIGNMENTS_PUBLIC: {{ .Values.assignmentsPublic | quote }}
-{{- if .Values.forwardToLeader }}
+{{- if or .Values.forwardToLeader .Values.publicNames (.Values.ingress).enabled }}
 KEYSTEWARD_FORWARD_TO_LEADER: "true"
 {{- end }}
 {{- with .Values.sessionDuration }}

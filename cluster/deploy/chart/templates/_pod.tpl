@@ -86,6 +86,10 @@ volumes: {{- include "keysteward.volumes" . | nindent 2 }}
 {{- end }}
 - --kubernetes=in-cluster
 - --statefulset=$(POD_NAMESPACE)/{{ include "keysteward.fullname" . }}
+{{- if not .Values.pods }}
+# To label the leader's pod, the members would have to read pods.
+- --pod=
+{{- end }}
 {{- range .Values.extraArgs }}
 - {{ . | quote }}
 {{- end }}

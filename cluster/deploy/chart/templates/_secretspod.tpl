@@ -35,7 +35,7 @@ containers:
       - --api-tls={{ include "keysteward.secret.apiTls" . }}
       - --raft-tls={{ include "keysteward.secret.raftTls" . }}
       - --hosts={{ include "keysteward.podHosts" . | trim | splitList "\n" | join "," }}
-      - --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1
+      - --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1{{ with include "keysteward.publicHostList" . }},{{ . }}{{ end }}
       - --lifetime={{ .Values.initJob.lifetime }}
       {{- with include "keysteward.jobAdmin" . }}
       - --admin={{ . }}
@@ -73,5 +73,12 @@ containers:
 {{- $byJob := and .Values.initJob.enabled (include "keysteward.jobAdmin" .) -}}
 {{- if or $byJob (and .Values.certManager.enabled .Values.initJob.admin) -}}
 {{- include "keysteward.fullname" . }}-admin
+{{- end -}}
+{{- end -}}
+
+{{- /* "true" if the CronJob renews the Job's certificates. */ -}}
+{{- define "keysteward.renews" -}}
+{{- if and (dig "enabled" true (.Values.renewal | default dict)) .Values.initJob.enabled (not .Values.certManager.enabled) -}}
+true
 {{- end -}}
 {{- end -}}

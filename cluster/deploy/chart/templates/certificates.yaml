@@ -55,7 +55,11 @@ spec:
     {{- range include "keysteward.apiNames" . | trim | splitList "\n" }}
     - {{ . }}
     {{- end }}
-  ipAddresses: [127.0.0.1]
+    {{- $public := include "keysteward.publicHosts" . | fromJson }}
+    {{- range without $public.name "localhost" }}
+    - {{ . | quote }}
+    {{- end }}
+  ipAddresses: {{ prepend $public.ip "127.0.0.1" | uniq | toJson }}
   issuerRef: {name: {{ $name }}-api, kind: Issuer}
 ---
 apiVersion: cert-manager.io/v1

@@ -1,5 +1,6 @@
 {{- $name := include "keysteward.fullname" . }}
 {{- $clusterName := include "keysteward.clusterName" . }}
+{{- if .Values.pods }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -48,7 +49,8 @@ subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace }}}
 {{- end }}
 ---
-# Read the number of replicas, and label the leader's pod.
+{{- end }}
+# Read the number of replicas{{ if .Values.pods }}, and label the leader's pod{{ end }}.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -57,11 +59,13 @@ metadata:
   labels: {{- include "keysteward.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get, list, watch]}
+  {{- if .Values.pods }}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch]}
   - apiGroups: [""]
     resources: [pods]
     resourceNames: [{{ range $i := until 7 }}{{ if $i }}, {{ end }}{{ $name }}-{{ $i }}{{ end }}]
     verbs: [patch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

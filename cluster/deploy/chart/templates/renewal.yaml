@@ -11,7 +11,7 @@
 {{- end }}
 {{- end }}
 {{- /* A rule with an empty list of names would cover all Secrets. */}}
-{{- if and $authorities (dig "enabled" true $renewal) .Values.initJob.enabled (not .Values.certManager.enabled) }}
+{{- if and $authorities (include "keysteward.renews" .) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

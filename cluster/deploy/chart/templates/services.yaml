@@ -32,10 +32,14 @@ spec:
   selector: {{- include "keysteward.selector" . | nindent 4 }}
     app.kubernetes.io/component: server
   ports:
-    - {name: api, port: 8200, targetPort: api}
+    - {name: api, port: 8200, targetPort: api{{ if (.Values.ingress).enabled }}, appProtocol: https{{ end }}}
+    {{- with .Values.service.publicPort }}
+    - {name: public, port: {{ int . }}, targetPort: api}
+    {{- end }}
     {{- if (.Values.signer).enabled }}
     - {name: signer, port: 9000, targetPort: signer}
     {{- end }}
+{{- if .Values.pods }}
 ---
 # API of the leader only, for callers that cannot reach pods by name.
 apiVersion: v1
@@ -55,3 +59,4 @@ spec:
     keysteward.io/role: leader
   ports:
     - {name: api, port: 8200, targetPort: api}
+{{- end }}

@@ -5,6 +5,9 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
+  {{- with include "keysteward.publicHostList" . }}
+  annotations: {keysteward.io/public-hosts: {{ . | quote }}}
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
