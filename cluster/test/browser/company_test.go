@@ -67,12 +67,12 @@ func startCompany(t *testing.T, sessionDuration string) *company {
 	return c
 }
 
-func (c *company) startProvider(t *testing.T) (issuer string) {
+func (c *company) startProvider(t *testing.T, args ...string) (address string) {
 	t.Helper()
 	require.NoError(t, os.CopyFS(c.providerDir, os.DirFS("testdata")))
 	modules := filepath.Join(programs.Path(t, "oidc-provider"), "node_modules")
 	require.NoError(t, os.Symlink(modules, filepath.Join(c.providerDir, "node_modules")))
-	cmd := exec.CommandContext(t.Context(), "node", "provider.mjs", c.url+signin.CallbackPath)
+	cmd := exec.CommandContext(t.Context(), "node", append([]string{"provider.mjs", c.url + signin.CallbackPath}, args...)...)
 	cmd.Dir = c.providerDir
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()

@@ -1,4 +1,5 @@
-// An OpenID provider on loopback: node provider.mjs REDIRECT-URL. It prints its issuer URL.
+// An OpenID provider on loopback: node provider.mjs REDIRECT-URL [ISSUER CLIENT-SECRET]. It prints its URL, which is the
+// default issuer. Another issuer is the address of a proxy.
 // Mallory claims Alice's address, which is not verified. A file NAME.disabled disables an account.
 // Those whose name begins with dev are in the group team-web, until there is a file NAME.left.
 import { once } from "node:events";
@@ -8,7 +9,8 @@ import Provider from "oidc-provider";
 
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
-const issuer = `http://localhost:${server.address().port}`;
+const [redirect, issuer, secret] = process.argv.slice(2);
+const address = `http://localhost:${server.address().port}`;
 
 const claimsOf = (name) => ({
   sub: name,
@@ -17,11 +19,12 @@ const claimsOf = (name) => ({
   groups: name.startsWith("dev") && !existsSync(`${name}.left`) ? ["staff", "team-web"] : ["staff"],
 });
 
-const provider = new Provider(issuer, {
-  clients: [{ client_id: "keysteward", token_endpoint_auth_method: "none", redirect_uris: [process.argv[2]] }],
+const provider = new Provider(issuer ?? address, {
+  clients: [{ client_id: "keysteward", redirect_uris: [redirect], ...(secret ? { client_secret: secret } : { token_endpoint_auth_method: "none" }) }],
   claims: { email: ["email", "email_verified", "groups"] },
   findAccount: (_, name) => (existsSync(`${name}.disabled`) ? undefined : { accountId: name, claims: () => claimsOf(name) }),
 });
+provider.proxy = Boolean(issuer);
 server.on("request", provider.callback());
-console.log(issuer);
+console.log(address);
 console.info = console.error;
