@@ -228,7 +228,7 @@ resources:
 # Host names or IP addresses at which people reach the API, besides the host of oidc.redirectUrl. The API's certificate gets
 # them all. After an upgrade, the next run of `renewal` adds new ones to the certificate of initJob.
 publicNames: []
-# Ingress for the host of oidc.redirectUrl and the host names in publicNames. Its controller must reach the pods with TLS 1.3:
+# Ingress for the host of oidc.redirectUrl and the host names in publicNames. Its controller must use TLS 1.3 on both sides:
 # see "Ingress and proxies" in docs/start/kubernetes.md.
 ingress:
   enabled: false

@@ -17,7 +17,8 @@ WARNING: oidc.users is empty, so no one can sign in. Add an entry such as {group
 
 Point {{ (include "keysteward.publicHosts" . | fromJson).name | join ", " }} at the address of the Ingress:
      kubectl -n {{ $namespace }} get ingress {{ $name }}
-Its controller must reach the pods with HTTPS and TLS 1.3, or it answers 502: see "Ingress and proxies" in docs/start/kubernetes.md.
+Its controller must use TLS 1.3 with the pods, or it answers 502, and offer TLS 1.3 to callers:
+see "Ingress and proxies" in docs/start/kubernetes.md.
 {{- if not .Values.ingress.tlsSecret }}
 ingress.tlsSecret is not set, so the controller's default certificate must be valid for that address.
 {{- end }}
