@@ -90,6 +90,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	}
 	cfg.Overview.Pools = validators.Pools
 	cfg.Overview.Gate = gate
+	cfg.Overview.WithoutClouds = cfg.WithoutClouds
 	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
 	if err != nil {

@@ -6235,6 +6235,8 @@ components:
         ageMs: {type: integer, format: int64, description: "Time since its last contact with a leader; -1 if there was none."}
         network: {type: string, description: "The server's --network."}
         seeded: {type: boolean, description: "Whether the cluster has a seed."}
+        unused: {$ref: "#/components/schemas/Unused"}
+        outage: {type: string, description: "A headline that says why the cluster cannot work, and what has stopped. Absent while it works."}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}, description: "Sentences on settings that can cost fees, and on what is not checked. They raise no alert."}
         keys: {$ref: "#/components/schemas/KeyFigures"}
@@ -6247,6 +6249,13 @@ components:
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}, description: "Most frequent first."}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
+    Unused:
+      type: object
+      additionalProperties: false
+      description: "The products that the cluster does not use. Absent if it uses both, and before version 0.9.0."
+      properties:
+        validators: {type: boolean, description: "The cluster has no network, seed, key or pool, and no pod asks for keys."}
+        clouds: {type: boolean, description: "The answering node has `--logical-clouds off`."}
     KeyFigures:
       type: object
       additionalProperties: false

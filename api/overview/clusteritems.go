@@ -31,8 +31,7 @@ func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) [
 	}
 	it := item{
 		kind: attention.NoLeader, title: "No leader", concerns: everybody, command: clusterStatus,
-		text: "Writes do not commit, so nothing can be changed, and the remote signer signs no blocks or attestations. " +
-			"A majority of the nodes must reach each other.",
+		text:   s.outageText() + ". A majority of the nodes must reach each other.",
 		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
 	if status.LastContact >= 0 {

@@ -38,7 +38,7 @@ func (s *snapshot) commitItems(status node.Status) (items []item) {
 	if detail := s.stall(status); detail != "" {
 		return []item{{
 			kind: attention.WritesStalled, title: "Writes do not commit", concerns: everybody, command: clusterStatus,
-			text: withReason("Nothing can be changed, and the remote signer signs no blocks or attestations", detail),
+			text: withReason(s.outageText(), detail),
 			action: "Repair any member that another item names. Otherwise check that large packets pass between the members (MTU), " +
 				"and that a majority of their disks write.",
 		}}

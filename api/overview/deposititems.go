@@ -44,13 +44,10 @@ func (c *census) podsWait(caller *access.Caller) bool {
 // awaitsSetup reports whether a cluster is meant for validators, because it has a network or a pool, but has no key yet. A
 // cluster whose keys are all imported works without a seed.
 func awaitsSetup(view *fsm.View, network string) bool {
-	for range view.Keys(nil) {
-		return false
-	}
 	// A node that has not received the cluster's state yet cannot know what is missing.
 	hasState := view.Meta().GetClusterId() != ""
 	forValidators := network != "" || view.PoolByID(1) != nil
-	return hasState && forValidators
+	return hasState && forValidators && !hasAny(view.Keys(nil))
 }
 
 func (c *census) seedItem(text string) item {

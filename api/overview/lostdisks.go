@@ -52,8 +52,8 @@ func (s *snapshot) blameDisks(it *item) {
 	if voters-len(lost) > voters/2 {
 		return
 	}
-	it.text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. "+
-		"Nothing can be changed, and the remote signer signs no blocks or attestations.", len(lost), voters, strings.Join(lost, ", "))
+	it.text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. %s.",
+		len(lost), voters, strings.Join(lost, ", "), s.outageText())
 	it.action = "Bring the disks back. If they are permanently lost, " + quorumRunbook
 	it.command = "keysteward cluster recover --help"
 }

@@ -24,6 +24,8 @@ import (
 type Config struct {
 	// Network is the name of the chain.
 	Network string
+	// WithoutClouds is set if logical clouds are turned off.
+	WithoutClouds bool
 	// KeyCost returns how much the funding account needs for one more deposit at the given gas price. Both values are in
 	// wei.
 	KeyCost   func(gasPrice *big.Int) *big.Int
@@ -68,6 +70,7 @@ type snapshot struct {
 	*census
 	at      time.Time
 	nodeID  string
+	unused  wire.Unused
 	cluster wire.ClusterFigures
 	reports map[string]received
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
@@ -127,6 +130,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	view := s.node.View()
 	status := s.node.Status()
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
+	next.unused = s.Unused(view)
 	watched := s.watchChain(next, view)
 	if next.outdated(view, now) {
 		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
@@ -176,7 +180,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	view := s.node.View()
 	o := wire.Overview{
 		At: last.at.UTC(), Node: last.nodeID, AgeMs: httpserver.AgeMs(s.node), Network: s.cfg.Network, Seeded: view.Secret(fsm.SecretSeed) != nil,
-		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster,
+		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster, Unused: last.unused, Outage: last.outage(),
 	}
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
 	if s.cfg.Pools != nil && (view.PoolByID(1) != nil || len(c.Pools) > 0) {

@@ -3617,11 +3617,17 @@ type Overview struct {
 	// Notes Sentences on settings that can cost fees, and on what is not checked. They raise no alert.
 	Notes []string `json:"notes,omitempty,omitzero"`
 
+	// Outage A headline that says why the cluster cannot work, and what has stopped. Absent while it works.
+	Outage string `json:"outage,omitempty,omitzero"`
+
 	// Seeded Whether the cluster has a seed.
 	Seeded bool `json:"seeded"`
 
 	// SigningRefusals Most frequent first.
 	SigningRefusals []SigningRefusals `json:"signingRefusals,omitempty,omitzero"`
+
+	// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+	Unused Unused `json:"unused,omitempty,omitzero"`
 }
 
 // OwnCloud defines model for OwnCloud.
@@ -4971,6 +4977,15 @@ type UnpaidOrder struct {
 
 	// WithdrawalAddress Absent for BLS credentials.
 	WithdrawalAddress string `json:"withdrawalAddress,omitempty,omitzero"`
+}
+
+// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+type Unused struct {
+	// Clouds The answering node has `--logical-clouds off`.
+	Clouds bool `json:"clouds,omitempty,omitzero"`
+
+	// Validators The cluster has no network, seed, key or pool, and no pod asks for keys.
+	Validators bool `json:"validators,omitempty,omitzero"`
 }
 
 // UserPermission defines model for UserPermission.

@@ -1,0 +1,55 @@
+package overview
+
+import (
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// outage returns the headline of a cluster that cannot work. It is empty unless an item reports that.
+func (s *snapshot) outage() string {
+	for _, it := range s.items {
+		switch {
+		case it.kind == attention.NoLeader && s.lacksMajority():
+			return "No majority: " + s.outageEffect()
+		case it.kind == attention.NoLeader, it.kind == attention.WritesStalled:
+			return it.title + ": " + s.outageEffect()
+		}
+	}
+	return ""
+}
+
+func (s *snapshot) lacksMajority() bool {
+	voters := 0
+	reachable := 0
+	for _, m := range s.cluster.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if m.State != wire.MemberStateUnreachable {
+			reachable++
+		}
+	}
+	return voters > 0 && reachable <= voters/2
+}
+
+func (s *snapshot) outageEffect() string {
+	switch {
+	case !s.unused.Validators:
+		return "nothing is signed or allocated"
+	case !s.unused.Clouds:
+		return "no kubeconfig is issued or renewed"
+	}
+	return "nothing can be changed"
+}
+
+// outageText is the beginning of an item's sentence about a cluster that cannot work.
+func (s *snapshot) outageText() string {
+	switch {
+	case !s.unused.Validators:
+		return "Nothing can be changed, and the remote signer signs no blocks or attestations"
+	case !s.unused.Clouds:
+		return "Nothing can be changed, and issued kubeconfigs work only until their certificates or tokens expire"
+	}
+	return "Nothing can be changed"
+}

@@ -1,0 +1,29 @@
+package overview
+
+import (
+	"iter"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// Unused returns the products of which the page and the command line say nothing, because the cluster does not use them.
+func (s *Service) Unused(view *fsm.View) wire.Unused {
+	// A node that has not received the cluster's state yet cannot know what is in use.
+	hasState := view.Meta().GetClusterId() != ""
+	return wire.Unused{Validators: hasState && s.cfg.Network == "" && !hasValidatorData(view), Clouds: s.cfg.WithoutClouds}
+}
+
+func hasValidatorData(view *fsm.View) bool {
+	hasNetwork := view.Meta().GetNetwork() != nil || hasAny(view.Accounts())
+	hasKeys := view.Secret(fsm.SecretSeed) != nil || hasAny(view.Keys(nil))
+	wantsKeys := hasAny(view.Pools()) || hasAny(view.Requests())
+	return hasNetwork || hasKeys || wantsKeys
+}
+
+func hasAny[T any](list iter.Seq[T]) bool {
+	for range list {
+		return true
+	}
+	return false
+}

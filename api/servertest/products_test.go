@@ -1,0 +1,54 @@
+package servertest
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/test/timetest"
+)
+
+func withoutClouds(c *api.Config) { c.WithoutClouds = true }
+
+func TestOverviewNamesUnusedProducts(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, wire.Unused{Validators: true}, newHarness(t).overview().Unused)
+	require.Equal(t, wire.Unused{Clouds: true}, seeded(t, withoutClouds).overview().Unused)
+	require.NotContains(t, seeded(t).get("/v1/overview").Body.String(), "unused")
+	require.Zero(t, newHarness(t, func(c *api.Config) { c.Overview.Network = "hoodi" }).overview().Unused)
+
+	asked := newHarness(t)
+	asked.allocate("web", "u", 1, "")
+	require.Zero(t, asked.overview().Unused, "a pod waits for keys")
+}
+
+func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
+	t.Parallel()
+	for headline, start := range map[string]func(*testing.T) *harness{
+		"nothing is signed or allocated":     func(t *testing.T) *harness { t.Helper(); return seeded(t) },
+		"no kubeconfig is issued or renewed": func(t *testing.T) *harness { t.Helper(); return newHarness(t) },
+		"nothing can be changed":             func(t *testing.T) *harness { t.Helper(); return newHarness(t, withoutClouds) },
+	} {
+		timetest.Run(t, func(t *testing.T) {
+			h := start(t)
+			require.Empty(t, h.overview().Outage)
+			h.node.follow("", "")
+			require.Empty(t, h.overview().Outage, "an election is no outage")
+			time.Sleep(10 * time.Second)
+			require.Equal(t, "No leader: "+headline, h.overview().Outage)
+
+			silent := inProcess(func(http.ResponseWriter, *http.Request) {})
+			h.change(func(c *api.Config) {
+				c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a"} }, silent)
+			})
+			h.collectReports()
+			time.Sleep(10 * time.Second)
+			require.Equal(t, "No majority: "+headline, h.overview().Outage)
+		})
+	}
+}
