@@ -83,16 +83,17 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.Operation.DefaultPool = cfg.Validators.DefaultPool
-	operation, err := operation.New(cfg.Operation, cfg.HTTP, cfg.Validators.RestAfterProof)
-	if err != nil {
-		return nil, nil, err
-	}
 	cfg.Overview.Pools = validators.Pools
 	cfg.Overview.Gate = gate
 	cfg.Overview.WithoutClouds = cfg.WithoutClouds
 	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
+	if err != nil {
+		return nil, nil, err
+	}
+	cfg.Operation.DefaultPool = cfg.Validators.DefaultPool
+	cfg.Operation.Unused = overview.Unused
+	operation, err := operation.New(cfg.Operation, cfg.HTTP, cfg.Validators.RestAfterProof)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -4683,6 +4683,7 @@ components:
       properties:
         number: {type: integer, format: int64, description: "Number of the restore, from 1; 0 if there was none."}
         open: {type: boolean, description: Whether the confirmation is missing.}
+        unused: {$ref: "#/components/schemas/Unused"}
         backupMade: {type: string, format: date-time}
         backupIndex: {type: integer, format: int64, description: Raft index of the backup.}
         by: {type: string, description: Name of the caller.}

@@ -27,7 +27,7 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	w.Network = networkOf(c.View)
 	if view := c.View; view.RestoreOpen() {
-		w.Restore = restoreOf(view)
+		w.Restore = s.restoreOf(view)
 	}
 	for _, p := range st.Peers {
 		n := wire.Node{

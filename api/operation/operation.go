@@ -39,6 +39,8 @@ type Config struct {
 	Network *fsmpb.Network
 	// GenesisAnswers counts this node's beacon nodes that have a genesis time. It can be nil.
 	GenesisAnswers func(seconds uint64) int
+	// Unused returns the products that the cluster does not use. It can be nil.
+	Unused func(*fsm.View) wire.Unused
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.

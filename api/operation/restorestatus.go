@@ -17,7 +17,7 @@ import (
 )
 
 func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
-	r := restoreOf(c.View)
+	r := s.restoreOf(c.View)
 	if r.Number > 0 {
 		addKeysOfRestore(&r, c.View)
 		addRemainingWork(&r, c.View)
@@ -39,7 +39,7 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(r), nil
 }
 
-func restoreOf(view *fsm.View) wire.Restore {
+func (s *Service) restoreOf(view *fsm.View) wire.Restore {
 	r := view.Meta().GetRestore()
 	w := wire.Restore{
 		Number: httpserver.Int(r.GetNumber()), Open: r.GetOpen(),
@@ -48,6 +48,9 @@ func restoreOf(view *fsm.View) wire.Restore {
 		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),
 		ReplacedCluster: r.GetReplacedCluster(), ReplacedIndex: httpserver.Int(r.GetReplacedIndex()),
 		Missing: []wire.RestoreMissing{}, CanHoldDeposits: r.GetOpen() && view.CanHoldPayments(),
+	}
+	if s.cfg.Unused != nil {
+		w.Unused = s.cfg.Unused(view)
 	}
 	for _, m := range view.RestoreMissing() {
 		w.Missing = append(w.Missing, wire.RestoreMissing{Code: m.Code, Detail: missingText(m)})

@@ -4323,6 +4323,9 @@ type Restore struct {
 	// UnplacedKeys Adopted keys that have no pool until `keys move`.
 	UnplacedKeys int `json:"unplacedKeys,omitempty,omitzero"`
 
+	// Unused The products that the cluster does not use. Absent if it uses both, and before version 0.9.0.
+	Unused Unused `json:"unused,omitempty,omitzero"`
+
 	// WaitEndsAt Estimated end of the wait for keystores and exports, while it lasts.
 	WaitEndsAt time.Time `json:"waitEndsAt,omitempty,omitzero"`
 }
