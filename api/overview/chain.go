@@ -29,10 +29,14 @@ func (r *Reports) Chain() (newest *beacon.Summary) {
 // the end of the summarized epoch. Normally the next summary arrives after two epochs.
 const outdatedAfter = 4
 
+// scansAfterOutage is the number of scans for silent keys in each epoch while pods recover from an outage.
+const scansAfterOutage = 8
+
 // silence describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
-// of all keys that use the remote signer, so it is done only once per epoch.
+// of all keys that use the remote signer, so it is done only once per epoch, except after an outage.
 type silence struct {
 	epoch uint64
+	taken time.Time
 	keys  map[string]bool
 	items []item
 }
@@ -70,8 +74,12 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 			WithoutPayload: old.WithoutPayload, Streaks: old.Streaks,
 		}
 	}
-	if epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch)); epoch != s.silence.epoch && epoch >= 2 {
+	epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch))
+	mayHaveEnded := len(s.silence.keys) > 0 && isRecent(s.outages.seen, next.at, s.cfg.Epoch)
+	isOutdated := epoch != s.silence.epoch || (mayHaveEnded && next.at.Sub(s.silence.taken) >= s.cfg.Epoch/scansAfterOutage)
+	if isOutdated && epoch >= 2 {
 		s.silence = findSilence(view, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+		s.silence.taken = next.at
 	}
 	next.silent = s.silence.keys
 	return append(items, s.silence.items...)

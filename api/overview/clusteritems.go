@@ -34,6 +34,9 @@ func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) [
 		text:   s.outageText() + ". A majority of the nodes must reach each other.",
 		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
+	if !s.unused.Validators {
+		it.text += " Pods that have keystores can still sign."
+	}
 	if status.LastContact >= 0 {
 		it.age = status.LastContact
 		it.grace = electionGrace
@@ -201,18 +204,26 @@ func (s *snapshot) backupItems() (items []item) {
 	return items
 }
 
-func restoreItems(view *fsm.View) []item {
+func (s *snapshot) restoreItems(view *fsm.View) []item {
 	if !view.RestoreOpen() {
 		return nil
 	}
-	return []item{{
+	it := item{
 		kind: attention.RestoreUnconfirmed, title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
 		concerns: everybody,
 		text:     "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
 		action: "Stop the old cluster and every validator with a keystore that the assignments do not list for it, then confirm. " +
 			"A key that signs in two places is slashed.",
 		command: "keysteward restore status",
-	}}
+	}
+	if s.unused.Validators {
+		it.action = "Stop the old cluster, then confirm."
+		it.text = "No logical cloud changes."
+	}
+	if s.unused.Validators && s.unused.Clouds {
+		it.text = "The cluster has the state of a backup."
+	}
+	return []item{it}
 }
 
 // withReason completes a sentence with a colon, the detail and a period. The detail is worded like an error message, and can

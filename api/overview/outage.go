@@ -1,21 +1,31 @@
 package overview
 
 import (
+	"slices"
+
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 )
 
+// outageItem returns the item which says that the cluster cannot work, or nil.
+func (s *snapshot) outageItem() *item {
+	i := slices.IndexFunc(s.items, func(it item) bool { return it.kind == attention.NoLeader || it.kind == attention.WritesStalled })
+	if i < 0 {
+		return nil
+	}
+	return &s.items[i]
+}
+
 // outage returns the headline of a cluster that cannot work. It is empty unless an item reports that.
 func (s *snapshot) outage() string {
-	for _, it := range s.items {
-		switch {
-		case it.kind == attention.NoLeader && s.lacksMajority():
-			return "No majority: " + s.outageEffect()
-		case it.kind == attention.NoLeader, it.kind == attention.WritesStalled:
-			return it.title + ": " + s.outageEffect()
-		}
+	it := s.outageItem()
+	switch {
+	case it == nil:
+		return ""
+	case it.kind == attention.NoLeader && s.lacksMajority():
+		return "No majority: " + s.outageEffect()
 	}
-	return ""
+	return it.title + ": " + s.outageEffect()
 }
 
 func (s *snapshot) lacksMajority() bool {

@@ -58,6 +58,7 @@ type Service struct {
 	last       *snapshot
 	history    history
 	silence    silence
+	outages    outages
 	recipients beacon.RecipientChanges
 	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
 	// problem if the replicated state does not say when it began.
@@ -134,6 +135,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	watched := s.watchChain(next, view)
 	if next.outdated(view, now) {
 		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
+		next.found = withoutUnused(next.found, next.unused)
 	}
 	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
@@ -143,7 +145,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	items := slices.Concat(
 		next.leaderItems(status, s.node.Checks),
-		next.commitItems(status), next.memberItems(), next.backupItems(), restoreItems(view), disputeItems(view),
+		next.commitItems(status), next.memberItems(), next.backupItems(), next.restoreItems(view), disputeItems(view),
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
 		next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
@@ -157,6 +159,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.standstillItems(view), next.resetItems(),
 	)
 	next.items = s.due(now, next.withoutEffects(view, next.sourceWait.replace(items)))
+	s.outages.explain(next, s.cfg.Epoch)
 	next.blameCluster(s.cfg.Epoch)
 	next.blameKubernetes()
 	s.last = next

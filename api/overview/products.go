@@ -2,6 +2,7 @@ package overview
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -12,6 +13,12 @@ func (s *Service) Unused(view *fsm.View) wire.Unused {
 	// A node that has not received the cluster's state yet cannot know what is in use.
 	hasState := view.Meta().GetClusterId() != ""
 	return wire.Unused{Validators: hasState && s.cfg.Network == "" && !hasValidatorData(view), Clouds: s.cfg.WithoutClouds}
+}
+
+// withoutUnused omits the items about clouds that are turned off, whose state nothing updates and no command can change. Items about
+// validators always stay.
+func withoutUnused(items []item, unused wire.Unused) []item {
+	return slices.DeleteFunc(items, func(it item) bool { return unused.Clouds && it.kind.Area() == wire.AreaClouds })
 }
 
 func hasValidatorData(view *fsm.View) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
@@ -51,4 +52,24 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 			require.Equal(t, "No majority: "+headline, h.overview().Outage)
 		})
 	}
+}
+
+func TestRestoreNamesUnusedProducts(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, wire.Unused{Validators: true}, read[wire.Restore](t, newHarness(t).get("/v1/restore")).Unused)
+	require.Zero(t, read[wire.Restore](t, seeded(t).get("/v1/restore")).Unused)
+}
+
+func TestCloudsThatAreTurnedOffRaiseNoItems(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.withCloud()
+		h.act("instantiate")
+		h.install()
+		h.request("r1")
+		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_DENIED, because("denied", "by policy"))
+		h.needs("cloud-failed")
+		h.change(withoutClouds)
+		h.needs("")
+	})
 }
