@@ -32,14 +32,14 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			[3]wire.Node{1: {Lag: 7, AgeMs: 430}},
 			[3]string{ready, ready, ready},
 			ExitOK,
-			[]string{`n1 +voter +- +7 .* 400ms\n`, "n2: disk: 9 MiB of 10"},
+			[]string{`n1 +voter +ready +7 .* 400ms\n`, `the loss of \d voters?\n(WARNING.*\n)?$`},
 		},
 		"known only to the leader": {
 			"n0",
 			[3]wire.Node{1: {Lag: 5001, LowDisk: true}, 2: silent},
 			[3]string{},
 			ExitOK,
-			[]string{`n0 +leader +- `, `n1 +voter +disk-full,lagging `, `n2 +voter +unreachable .* 1m30s\n`},
+			[]string{`n0 +leader +ready `, `n1 +voter +disk-full,lagging `, `n2 +voter +unreachable .* 1m30s\n`},
 		},
 		"disks are judged by their state, not by their text": {
 			"n0",

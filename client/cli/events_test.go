@@ -19,7 +19,8 @@ func TestClusterStatusShowsDepositIndex(t *testing.T) {
 	}
 	got := at(cluster).run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.out, "node-1: deposit index up to date at block 812, 20 events\n")
+	require.NotContains(t, got.out, "node-1: deposit index")
+	require.Contains(t, at(cluster).prints(t, "cluster status -o wide"), "node-1: deposit index up to date at block 812, 20 events\n")
 	require.Contains(t, got.out, "node-2: deposit index at block 500 of 999 (50 %), 7 events\n")
 	require.Contains(t, got.out, "; waiting: no space left on device (event-index-failed)\n")
 	require.Contains(t, at(cluster).run(t, "cluster", "status", "-o", "json").out, `"nextBlock": 500`)

@@ -103,6 +103,9 @@ func tuneForProxy() {
 func Run(ctx context.Context, root *cobra.Command) int {
 	kit.ConfigureBuiltins(root)
 	cmd, err := root.ExecuteContextC(ctx)
+	if errors.Is(err, errRewritten) {
+		cmd, err = root.ExecuteContextC(ctx)
+	}
 	if err == nil || errors.Is(err, kit.ErrAttention) {
 		err = cmp.Or(kit.OutputError(cmd), err)
 	}
@@ -111,7 +114,7 @@ func Run(ctx context.Context, root *cobra.Command) int {
 			context.DeadlineExceeded.Error()+": "+context.DeadlineExceeded.Error(), "timeout",
 			context.DeadlineExceeded.Error(), "timeout",
 			context.Canceled.Error(), "interrupted",
-		).Replace(err.Error())
+		).Replace(errorText(cmd, err))
 		if strings.Contains(text, " in time: ") {
 			text = strings.TrimSuffix(text, ": timeout")
 		}

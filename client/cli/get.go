@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,11 +16,13 @@ import (
 
 // getCommand offers the list and show commands in kubectl's word order, such as "get keys" for "keys list".
 func getCommand(a *kit.App) *cobra.Command {
-	get := kit.Group("get", "List or show objects, as with kubectl get")
-	get.Aliases = []string{"ls", "list"}
-	get.Long = "List the objects of a kind, or show one by its name. Singular and plural mean the same."
+	get := kit.Group("get", "List or show objects, as with kubectl get and describe")
+	get.Aliases = []string{"describe", "ls", "list"}
+	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. Singular and plural\nmean the same."
+	takeKindAndName(get)
 	get.Example = "  keysteward get keys\n  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
 	add := func(singular string, cmd *cobra.Command, aliases ...string) {
+		acceptAllNamespaces(cmd)
 		plural := calledAs(singular+"s", cmd)
 		plural.Aliases = aliases
 		// The singular is no alias, because "get key" and others are released commands.
@@ -46,6 +49,46 @@ func getCommand(a *kit.App) *cobra.Command {
 		add(kind, below(cloudGroup, kind+"s list"))
 	}
 	return get
+}
+
+// acceptAllNamespaces lets kinds without a namespace ignore -A, as kubectl does.
+func acceptAllNamespaces(cmd *cobra.Command) {
+	if cmd.Flags().Lookup(kit.FlagAllNamespaces) == nil {
+		cmd.Flags().BoolP(kit.FlagAllNamespaces, "A", false, "change nothing, because this kind has no namespace")
+		_ = cmd.Flags().MarkHidden(kit.FlagAllNamespaces)
+		kit.WithoutVariable(cmd, kit.FlagAllNamespaces)
+	}
+}
+
+// errRewritten makes [Run] start again, because a command has replaced the arguments.
+var errRewritten = kit.UsageError(errors.New("the arguments were rewritten"))
+
+// takeKindAndName handles the command lines in which cobra finds no kind, such as "get pod/NAME" and "get -A pods". Their flags
+// belong to the kind, so get parses none before it has looked for one.
+func takeKindAndName(get *cobra.Command) {
+	get.DisableFlagParsing = true
+	get.Args = func(cmd *cobra.Command, args []string) error {
+		if !cmd.DisableFlagParsing {
+			return kit.SubcommandOnly(cmd, args)
+		}
+		cmd.DisableFlagParsing = false
+		cmd.Root().SetArgs(append([]string{cmd.Name()}, withKindFirst(cmd, args)...))
+		return errRewritten
+	}
+}
+
+func withKindFirst(get *cobra.Command, args []string) []string {
+	for i, arg := range args {
+		kind, name, hasName := strings.Cut(arg, "/")
+		if found, _, _ := get.Find([]string{kind}); found == get {
+			continue
+		}
+		if hasName {
+			return slices.Concat([]string{kind}, args[:i], []string{name}, args[i+1:])
+		}
+		return slices.Concat([]string{kind}, args[:i], args[i+1:])
+	}
+	return args
 }
 
 // calledAs returns a command with another name, which shares the flags of cmd.

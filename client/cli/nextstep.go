@@ -19,6 +19,15 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
+// errorText replaces the servers' advice for a request without credentials, which is meant for other HTTP clients.
+func errorText(cmd *cobra.Command, err error) string {
+	p, refused := errors.AsType[*client.Problem](err)
+	if refused && p.Type == client.TypeUnauthenticated && p.Detail != "" && cmd.Annotations[kit.Anonymous] != "" {
+		return strings.Replace(err.Error(), p.Detail, "the servers need credentials, and this command has none", 1)
+	}
+	return err.Error()
+}
+
 // nextStep returns advice on what the user can do about an error of cmd. It is meant for errors whose own text gives no advice.
 func nextStep(cmd *cobra.Command, err error) string {
 	if exitCode(err) == ExitUsage {
@@ -62,7 +71,7 @@ func contextStep(cmd *cobra.Command, err error) string {
 	case rejected && cmd.Annotations[kit.LoggedOut] != "":
 		return fmt.Sprintf("context %s has no credentials: run keysteward login %s", name, name)
 	case dir != "" && (unreachable || contextRejected):
-		return fmt.Sprintf("context %s is the development cluster in %s: start it with make run", name, dir)
+		return fmt.Sprintf("context %s is the development cluster in %s: start it with keysteward-local or make run", name, dir)
 	case unreachable && name != "":
 		return fmt.Sprintf("check that the servers of context %s are running: see keysteward context list", name)
 	case rejected && from == kit.FlagContext:
@@ -87,7 +96,7 @@ func credentialStep(value func(flag string) string, err error) string {
 	case rejected && token != "":
 		return fmt.Sprintf("check --token-file %s: the token may be wrong, expired or revoked", token)
 	case rejected && cert == "":
-		return "give an access token with --token-file, or a certificate with --client-cert and --client-key"
+		return "run keysteward login, or give an access token with --token-file, or a certificate with --client-cert and --client-key"
 	case rejected, op != nil && op.Op == "remote error" && cert != "":
 		// A "remote error" is a TLS alert from the server.
 		return clientCertificateStep(cert, value("client-key"))

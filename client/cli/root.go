@@ -56,7 +56,8 @@ keystore is in at most one pod, and the cluster never signs two conflicting mess
 It also issues certificates and kubeconfigs to the users of logical clouds, which
 span several Kubernetes clusters.
 
-Begin with keysteward login, which saves servers and credentials, and
+To try it, run keysteward-local, which starts a cluster on this machine. For an existing
+cluster, begin with keysteward login, which saves servers and credentials. Then run
 keysteward status.
 
 Flags can also be set by environment variables: --token-file by

@@ -214,7 +214,13 @@ func sizeText(bytes int64) string {
 
 // contents summarizes a backup in one line.
 func contents(m backup.Manifest, size int64) string {
-	return fmt.Sprintf("%s, cluster %s at index %d, %s: %s (%d held), %s, %s",
-		sizeText(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339),
-		format.Plural(m.Counts.Keys, "key"), m.Counts.Held, format.Plural(m.Counts.Deposits, "deposit"), format.Plural(m.Counts.Clouds, "cloud"))
+	return originText(size, m.ClusterID, m.Index, m.MadeAt) + ": " + keyCountsText(m.Counts) + ", " + format.Plural(m.Counts.Clouds, "cloud")
+}
+
+func originText(size int64, cluster string, index uint64, made time.Time) string {
+	return fmt.Sprintf("%s, cluster %s at index %d, %s", sizeText(size), cluster, index, made.UTC().Format(time.RFC3339))
+}
+
+func keyCountsText(n backup.Counts) string {
+	return fmt.Sprintf("%s (%d held), %s", format.Plural(n.Keys, "key"), n.Held, format.Plural(n.Deposits, "deposit"))
 }

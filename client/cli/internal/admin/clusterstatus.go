@@ -33,7 +33,7 @@ func ClusterCommand(a *kit.App) *cobra.Command {
 	status.Aliases = []string{"list", "ls"}
 	status.Long = `Show members, leader and lag. Exit code 1 if the cluster has no leader or no quorum.
 
-STATE is "-" for a healthy member, else one or more of:
+STATE is "ready" for a healthy member, else one or more of:
   unreachable  it does not answer the leader
   no-answer    it does not answer this command, and no leader reports on it
   sealed       it has no usable key-encryption key
@@ -44,7 +44,8 @@ STATE is "-" for a healthy member, else one or more of:
 
 AGE is the time since the leader last heard from the member, and so the age of its STATE
 and LAG. If a follower answers instead, it is the time since that one heard from a leader.
-The lines about single members are their answers to this command.
+The lines about single members are their answers to this command. --output wide adds
+those that report no problem: free disk space, and a complete deposit index.
 
 ` + kit.ExitHelp
 	return kit.Group("cluster", "Manage cluster members",
@@ -70,7 +71,7 @@ func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	if err != nil {
 		return err
 	}
-	return cmp.Or(l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { s.table(g, shown.Nodes) }), s.check())
+	return cmp.Or(l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { s.table(g, shown.Nodes, l.Wide) }), s.check())
 }
 
 var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
@@ -99,7 +100,7 @@ func (s clusterState) voters() (all, silent int) {
 	return all, silent
 }
 
-func (s clusterState) table(g *kit.Grid, rows []wire.Node) {
+func (s clusterState) table(g *kit.Grid, rows []wire.Node, wide bool) {
 	g.Header("NODE", "ROLE", "STATE", "LAG", "API", "RAFT", "AGE")
 	for _, node := range rows {
 		g.Row(node.ID, s.role(node), s.state(node), lag(node), node.API, node.Raft, reportAge(node))
@@ -110,7 +111,7 @@ func (s clusterState) table(g *kit.Grid, rows []wire.Node) {
 			g.Note("%s does not vote yet: %s", node.ID, node.Waiting)
 		}
 		for _, check := range s.Readiness[node.ID].Checks {
-			if !check.Ok || check.Name == diskCheck {
+			if !check.Ok || (wide && check.Name == diskCheck) {
 				g.Note("%s: %s: %s", node.ID, check.Name, check.Detail)
 			}
 		}
@@ -119,7 +120,7 @@ func (s clusterState) table(g *kit.Grid, rows []wire.Node) {
 		restoreNotes(g, s.Restore)
 		g.Note("next: keysteward restore status")
 	}
-	indexNotes(g, s.Cluster)
+	indexNotes(g, s.Cluster, wide)
 	settingsNotes(g, s.Cluster)
 }
 
@@ -184,7 +185,7 @@ func (s clusterState) state(node wire.Node) string {
 	add("disk-hangs", disk.Hangs)
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
-	return strings.Join(states, ",")
+	return cmp.Or(strings.Join(states, ","), "ready")
 }
 
 // diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version 0.7.0 report.

@@ -33,11 +33,13 @@ type restoreConfirmFlags struct {
 func confirmRestoreCommand(a *kit.App) *cobra.Command {
 	f := &restoreConfirmFlags{}
 	cmd := &cobra.Command{
-		Use:   "confirm --validators-stopped",
+		Use:   "confirm [--validators-stopped]",
 		Short: "Confirm a restore and resume operation",
 		Long: `Confirm a restore and resume operation. A restored cluster does not know what happened
 after the backup: a pod may hold a key that the backup lists as free. Until you confirm,
 no key is allocated, no deposit is signed, and no logical cloud changes.
+
+A cluster without validators needs no flag: stop the lost cluster, then confirm.
 
 --validators-stopped confirms that the lost cluster is stopped, and that this cluster's
 keystores are in use only in the pods that keysteward assignments lists for them. First stop
@@ -75,7 +77,7 @@ unless you give --keep-fee-recipients. keysteward restore status names both addr
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait until the restore can be confirmed; only a --timeout on the command line limits that")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that this cluster's keystores are in use only in the pods that assignments lists for them (required)")
+		"confirm that this cluster's keystores are in use only in the pods that assignments lists for them (required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false, "pay nothing new until keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
@@ -88,11 +90,7 @@ unless you give --keep-fee-recipients. keysteward restore status names both addr
 }
 
 func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
-	if !f.validatorsStopped {
-		return kit.Usagef("--validators-stopped is required: it confirms that this cluster's keystores are in use only in the pods that " +
-			"keysteward assignments lists for them")
-	}
-	before, err := c.Restore(ctx)
+	before, err := f.restoreToConfirm(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -130,6 +128,15 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	}
 	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held || f.holdDeposits}, "%s", result)
 	return nil
+}
+
+func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Client) (wire.Restore, error) {
+	r, err := c.Restore(ctx)
+	if err == nil && !f.validatorsStopped && !r.Unused.Validators {
+		return r, kit.Usagef("--validators-stopped is required: it confirms that this cluster's keystores are in use only in the pods that " +
+			"keysteward assignments lists for them")
+	}
+	return r, err
 }
 
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.

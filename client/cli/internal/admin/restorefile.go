@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +29,8 @@ type restoreFlags struct {
 	yes        bool
 	dryRun     bool
 	keepKEKs   bool
+	// unused has the products that neither the cluster nor the backup uses.
+	unused wire.Unused
 }
 
 const restoreHelp = `Replace the cluster state with a backup, on all members at once or on none. The cluster
@@ -89,6 +90,7 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	if err != nil {
 		return err
 	}
+	f.unused = unusedByBoth(ctx, c, chosen)
 	if f.dryRun {
 		return f.onlyPreview(ctx, cmd, a, c, chosen, present)
 	}
@@ -112,7 +114,7 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	}
 	kit.SetResult(cmd, done)
 	if f.yes && !f.Quiet {
-		printRestoreChanges(cmd.ErrOrStderr(), done)
+		f.printChanges(cmd.ErrOrStderr(), done)
 	}
 	for _, secret := range discardedSecrets(done) {
 		kit.Warn(cmd, "discarded "+secret+": only your own copy or a newer backup brings it back")
@@ -151,7 +153,7 @@ func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.A
 	if would.Changes == nil {
 		fmt.Fprintln(out, "The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
 	}
-	printRestoreChanges(out, would)
+	f.printChanges(out, would)
 	for _, secret := range secrets {
 		fmt.Fprintf(out, "Lost: %s.\n", secret)
 	}
@@ -161,8 +163,25 @@ func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.A
 	return nil
 }
 
-// printRestoreChanges uses the form of "apply --dry-run".
-func printRestoreChanges(out io.Writer, r wire.RestoredBackup) {
+// unusedByBoth decides only what is printed, so after a failure it names nothing.
+func unusedByBoth(ctx context.Context, c *client.Client, b chosenBackup) wire.Unused {
+	r, err := c.Restore(ctx)
+	if err != nil {
+		return wire.Unused{}
+	}
+	return wire.Unused{Validators: r.Unused.Validators && b.keys == 0, Clouds: r.Unused.Clouds && b.clouds == 0}
+}
+
+// unless returns the text, or "" if it is about an unused product.
+func unless(unused bool, text string) string {
+	if unused {
+		return ""
+	}
+	return text
+}
+
+// printChanges uses the form of "apply --dry-run".
+func (f *restoreFlags) printChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.SubmittedExits != nil {
 		for _, pubkey := range *r.SubmittedExits {
 			fmt.Fprintf(out, "Not undone: the submitted exit of key %s, which is sent until the chain shows it.\n", kit.OneLine(pubkey))
@@ -171,11 +190,12 @@ func printRestoreChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.Changes == nil {
 		return
 	}
+	subjects := joined(", ", unless(f.unused.Validators, "pools"), unless(f.unused.Clouds, "clouds"), "tokens and key-encryption keys:")
 	if len(*r.Changes) == 0 {
-		fmt.Fprintln(out, "pools, clouds, tokens and key-encryption keys: unchanged")
+		fmt.Fprintln(out, subjects, "unchanged")
 		return
 	}
-	fmt.Fprintln(out, "pools, clouds, tokens and key-encryption keys:")
+	fmt.Fprintln(out, subjects)
 	signs := map[string]string{"add": "+", "change": "~", "remove": "-", wire.RestoreDispute: "! disputed:"}
 	for _, change := range *r.Changes {
 		fmt.Fprintf(out, "  %s %s\n", signs[change.Operation], kit.OneLine(change.Kind+" "+change.Name))
@@ -219,8 +239,10 @@ const timeForm = "2006-01-02 15:04:05Z"
 
 // chosenBackup is what the operator sees of a backup before the restore.
 type chosenBackup struct {
-	name, clusterID, summary string
-	size                     int64
+	name, clusterID    string
+	size, keys, clouds int64
+	// origin and keyCounts are parts of the backup's summary.
+	origin, keyCounts string
 }
 
 func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name string) (chosenBackup, error) {
@@ -239,10 +261,10 @@ func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name stri
 	if b.Error != "" {
 		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
 	}
-	summary := fmt.Sprintf("%s, cluster %s at index %d, %s: %s, %s",
-		sizeText(b.Bytes), b.ClusterID, backup.IndexOf(name), b.MadeAt.UTC().Format(time.RFC3339),
-		format.Plural(b.ValidatorKeys, "key"), format.Plural(b.Clouds, "cloud"))
-	return chosenBackup{name: name, clusterID: b.ClusterID, size: b.Bytes, summary: summary}, nil
+	return chosenBackup{
+		name: name, clusterID: b.ClusterID, size: b.Bytes, keys: int64(b.ValidatorKeys), clouds: int64(b.Clouds),
+		origin: originText(b.Bytes, b.ClusterID, backup.IndexOf(name), b.MadeAt), keyCounts: format.Plural(b.ValidatorKeys, "key"),
+	}, nil
 }
 
 // verifyFile checks a backup file before it is sent.
@@ -260,7 +282,10 @@ func verifyFile(path string) (chosenBackup, error) {
 	if err != nil {
 		return chosenBackup{}, err
 	}
-	return chosenBackup{name: path, clusterID: m.ClusterID, size: info.Size(), summary: contents(m, info.Size())}, nil
+	return chosenBackup{
+		name: path, clusterID: m.ClusterID, size: info.Size(), keys: m.Counts.Keys, clouds: m.Counts.Clouds,
+		origin: originText(info.Size(), m.ClusterID, m.Index, m.MadeAt), keyCounts: keyCountsText(m.Counts),
+	}, nil
 }
 
 // present describes the current state of the cluster, which the restore will replace.
@@ -280,15 +305,20 @@ func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present
 }
 
 func (f *restoreFlags) explain(w io.Writer, b chosenBackup, p present) {
-	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(b.summary))
-	fmt.Fprintf(w, "Cluster: %s, leader %s, keys: %s\n",
-		kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader), kit.Counts(p.keys, kit.KeyStates))
+	counts := joined(", ", unless(f.unused.Validators, b.keyCounts), unless(f.unused.Clouds, format.Plural(b.clouds, "cloud")))
+	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(joined(": ", b.origin, counts)))
+	fmt.Fprintf(w, "Cluster: %s, leader %s%s\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader),
+		unless(f.unused.Validators, ", keys: "+kit.Counts(p.keys, kit.KeyStates)))
 	if b.clusterID == p.cluster.ClusterID {
 		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
 	} else {
 		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(b.clusterID))
 	}
-	fmt.Fprintln(w, "Afterwards keys are in quarantine and tokens suspended. Follow keysteward restore status.")
+	effects := "keys are in quarantine and tokens suspended"
+	if f.unused.Validators {
+		effects = "tokens are suspended"
+	}
+	fmt.Fprintf(w, "Afterwards %s. Follow keysteward restore status.\n", effects)
 }
 
 var errNotConfirmed = errors.New("not confirmed; nothing was restored")

@@ -46,12 +46,28 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 	default:
 		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)",
 			r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
-		g.Note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
+		if effects := effectsOfRestore(r.Unused); effects != "" {
+			g.Note("until it is confirmed, %s", effects)
+		}
 		for _, m := range r.Missing {
 			g.Note("missing: %s", m.Detail)
 		}
-		g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
+		if !r.Unused.Validators {
+			g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
+		}
 	}
+}
+
+func effectsOfRestore(unused wire.Unused) string {
+	switch unused {
+	case wire.Unused{Validators: true, Clouds: true}:
+		return ""
+	case wire.Unused{Validators: true}:
+		return "logical clouds do not change"
+	case wire.Unused{Clouds: true}:
+		return "keys do not change their holder, and deposits stop"
+	}
+	return "keys do not change their holder, deposits stop, and logical clouds do not change"
 }
 
 func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
@@ -103,8 +119,10 @@ type restoreStep struct {
 	command, reason string
 }
 
-// stepsAfter lists the steps in the order in which validators return soonest.
-func stepsAfter(r wire.Restore) []restoreStep {
+func confirmationStep(r wire.Restore) restoreStep {
+	if r.Unused.Validators {
+		return restoreStep{r.Open, "keysteward restore confirm", "first stop the lost cluster"}
+	}
 	confirm := "keysteward restore confirm --validators-stopped --wait"
 	if r.CanHoldDeposits {
 		confirm += " --hold-deposits"
@@ -115,6 +133,11 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		confirm += " --keep-fee-recipients"
 		stop += "; leave out --keep-fee-recipients only if you want the backup's fee recipients, as after an attack"
 	}
+	return restoreStep{r.Open, confirm, stop}
+}
+
+// stepsAfter lists the steps in the order in which validators return soonest.
+func stepsAfter(r wire.Restore) []restoreStep {
 	held := !r.Open && r.DepositsStopped && len(r.HoldReasons) > 0
 	disputed := func(kind string) bool {
 		return slices.ContainsFunc(r.Disputes, func(d wire.RestoreChange) bool { return d.Kind == kind })
@@ -142,7 +165,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			"choose the fee recipient of pool " + strings.Join(r.UnorderedFeeRecipients, ", ") +
 				" before you confirm: it is unknown which of the two addresses above is the later one",
 		},
-		{r.Open, confirm, stop},
+		confirmationStep(r),
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
 			"with your present file of each disputed pool and cloud; for a cloud that is to stay terminated, keysteward clouds terminate; " +
@@ -153,7 +176,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			"for the disputed tokens; only if the restore is meant to bring one back, keysteward tokens confirm ID",
 		},
 		{
-			!r.Open && r.SuspendedClouds > 0, "keysteward apply -f FILE",
+			!r.Open && r.SuspendedClouds > 0 && !r.Unused.Clouds, "keysteward apply -f FILE",
 			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, which keysteward clouds users list shows: " +
 				"use files without the people who were removed after the backup",
 		},

@@ -35,7 +35,8 @@ func StatusCommand(a *kit.App) *cobra.Command {
 	}
 	cmd := f.Watchable(a, f.Command(a, "status", "Show what needs attention, and what the cluster is doing", kit.NoArguments, run), run)
 	cmd.Long = `Show what needs attention and what to do about it, then members, keys, deposits,
-money, signatures and logical clouds. It also works without a leader.
+money, signatures and logical clouds, as far as the cluster uses them. It also works
+without a leader.
 
 Exit codes: 0 healthy; 1 something needs attention, or the request was rejected;
 2 invalid flag; 4 no server could answer. With --watch, the last state counts.
@@ -60,7 +61,7 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		return err
 	}
 	kit.WatchFor(w, o.Cluster.Leader, o.Keys, o.Deposits.Counts, o.Clouds, o.Money.BalanceWei, o.Duties.Missed,
-		o.Deposits.Queue.Keys, o.Chain.Fork.Name, o.Chain.ScheduledForks, o.Notes,
+		o.Deposits.Queue.Keys, o.Chain.Fork.Name, o.Chain.ScheduledForks, o.Notes, o.Outage, o.Unused,
 		kit.Each(o.Cluster.Members, func(m wire.MemberFigures) string { return m.ID + string(m.State) }),
 		kit.Each(o.Attention.Items, func(i wire.AttentionItem) string { return i.Code + i.Object }))
 	switch {

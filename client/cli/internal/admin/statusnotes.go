@@ -9,10 +9,12 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// indexNotes prints the state of each member's deposit index.
-func indexNotes(g *kit.Grid, cluster wire.Cluster) {
+// indexNotes prints the state of each member's deposit index. It omits a complete one, unless all is set.
+func indexNotes(g *kit.Grid, cluster wire.Cluster, all bool) {
 	for _, node := range cluster.Nodes {
-		if e := node.DepositEvents; e != (wire.DepositEvents{}) {
+		e := node.DepositEvents
+		isHealthy := e.Complete && e.Waiting.Code == ""
+		if e != (wire.DepositEvents{}) && (all || !isHealthy) {
 			g.Note("%s: %s", node.ID, indexText(e))
 		}
 	}

@@ -52,21 +52,36 @@ func (v *statusView) draw() string {
 	v.notes()
 	v.text.WriteString("\n")
 	v.members()
-	v.keys()
-	v.deposits()
+	if !v.Unused.Validators {
+		v.keys()
+		v.deposits()
+	}
 	v.depositQueue()
 	v.money()
 	v.chain()
 	v.duties()
-	v.clouds()
+	if !v.Unused.Clouds {
+		v.clouds()
+	}
 	v.activity()
 	if !v.watching && v.Attention.Total == 0 {
-		v.text.WriteString("\n")
-		v.command("Follow changes:    ", "keysteward status --watch")
-		v.command("Pods and keys:     ", "keysteward assignments")
-		v.command("The pod of a key:  ", "keysteward keys show 0xFIRSTDIGITS")
+		v.nextCommands()
 	}
 	return v.text.String()
+}
+
+func (v *statusView) nextCommands() {
+	v.text.WriteString("\n")
+	v.command("Follow changes:    ", "keysteward status --watch")
+	if !v.Unused.Validators {
+		v.command("Pods and keys:     ", "keysteward assignments")
+		v.command("The pod of a key:  ", "keysteward keys show 0xFIRSTDIGITS")
+		return
+	}
+	if !v.Unused.Clouds {
+		v.command("Logical clouds:    ", "keysteward get clouds")
+	}
+	v.text.WriteString("To add validators, give the servers --network, and then run keysteward init.\n")
 }
 
 func (v *statusView) paint(style, text string) string {
@@ -96,22 +111,24 @@ func (v *statusView) command(label, command string) {
 	}
 }
 
-func (v *statusView) headline() {
-	style := styleWarning
-	verdict := fmt.Sprintf("%d things need attention", v.Attention.Total)
-	switch v.Attention.Total {
-	case 0:
-		style = styleGood
-		verdict = "Healthy: nothing needs attention"
+func (v *statusView) verdict() (style, text string) {
+	switch {
+	case v.Outage != "":
+		return styleBad, v.Outage
+	case v.Attention.Total == 1:
+		return styleWarning, "1 thing needs attention"
+	case v.Attention.Total > 1:
+		return styleWarning, fmt.Sprintf("%d things need attention", v.Attention.Total)
+	case v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync):
 		// Servers report a failure only after it has lasted a few seconds. During that delay, the headline must not call the
 		// cluster healthy.
-		if v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync) {
-			style = styleBold
-			verdict = "Nothing needs attention yet"
-		}
-	case 1:
-		verdict = "1 thing needs attention"
+		return styleBold, "Nothing needs attention yet"
 	}
+	return styleGood, "Healthy: nothing needs attention"
+}
+
+func (v *statusView) headline() {
+	style, verdict := v.verdict()
 	leader := "no leader"
 	if v.Cluster.Leader != "" {
 		leader = "leader " + v.memberName(v.Cluster.Leader)

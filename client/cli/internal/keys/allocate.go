@@ -31,6 +31,8 @@ type allocateFlags struct {
 	pool                   string
 	remoteSigner, shrink   bool
 	signerURL              string
+	// lacked is the number of keys that were not free when the cluster began to pay for the request.
+	lacked int
 }
 
 var kems = map[string]wire.RecipientKem{"mlkem768x25519": wire.KEMMLKEM768X25519, "x25519": wire.KEMX25519}
@@ -41,7 +43,8 @@ func AllocateCommand(a *kit.App) *cobra.Command {
 		Use:   "allocate --pod NAME --keys N --out DIR --layout LAYOUT",
 		Short: "Allocate validator keys to a pod and write keystores",
 		Long: `Allocate validator keys to a pod and write keystores (EIP-2335) in the layout that
-a validator client reads: all files or none. The command waits for pending deposits.
+a validator client reads: all files or none. If too few keys are free, the cluster pays
+a deposit for each new one, and the command waits for them.
 
 It is made for init containers. Repeating it is safe: it continues an interrupted run,
 checks that the keys still belong to the pod, and writes only missing files.
@@ -281,6 +284,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
+	f.reportDeposits(m)
 	kit.SetResult(cmd, f.result(set.Allocation, result))
 	if !f.Quiet {
 		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)

@@ -63,6 +63,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if _, err := f.writeProposer(cmd, *held); err != nil {
 		return err
 	}
+	f.reportDeposits(m)
 	kit.SetResult(cmd, f.result(*held, keystore.Result{}))
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n", f.heldText(*held), f.out, f.layout)

@@ -24,9 +24,24 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 		case p.Trouble != nil:
 			retrying(p.Trouble)
 		case p.Pending != nil:
+			f.noteDeposits(p.Pending)
 			m.Say(fmt.Sprintf("waiting: %s (%s)", p.Pending.Reason.Detail, p.Pending.Reason.Code))
 			m.Show("keys ready", p.Pending.Held+p.Pending.Ready, p.Pending.Keys)
 		}
+	}
+}
+
+// noteDeposits also counts a request whose keys are only being generated, because the next answer can already be the last.
+func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
+	if p.Depositing > 0 || p.Reason.Code == "generating" {
+		f.lacked = max(f.lacked, p.Depositing+p.Missing)
+	}
+}
+
+func (f *allocateFlags) reportDeposits(m *kit.Meter) {
+	if f.lacked > 0 {
+		m.Say(fmt.Sprintf("the cluster lacked %s, so it paid deposits: see keysteward deposits list --pod %s/%s",
+			format.Plural(f.lacked, "free key"), f.namespace, f.pod))
 	}
 }
 

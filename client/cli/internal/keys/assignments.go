@@ -31,7 +31,12 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
 				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(assignmentState(a))
 			})
-			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) { assignmentsTable(g, list) })
+			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
+				assignmentsTable(g, list)
+				if len(args) > 0 {
+					podNotes(g, list.Assignments)
+				}
+			})
 		})
 	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
 	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
@@ -68,4 +73,22 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 	}
 	g.Note("%s of %s, at index %d, %d ms old",
 		format.Plural(len(keys), "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+}
+
+// podNotes says what the table has no column for.
+func podNotes(g *kit.Grid, pods []wire.Allocation) {
+	for _, a := range pods {
+		note := func(label, text string) {
+			if text != "" {
+				g.Note("%s/%s: %s %s", a.Namespace, a.Pod, label, text)
+			}
+		}
+		if !a.Since.IsZero() {
+			note("last changed at", kit.TimeText(a.Since))
+		}
+		note("on Kubernetes node", a.Node)
+		note("fee recipient", a.FeeRecipient)
+		note("still holds its keys:", a.Holder.Detail)
+		note("keys are quarantined until", a.RestsUntil)
+	}
 }

@@ -69,7 +69,8 @@ func (f *credentialFilter) selection(cmd *cobra.Command) (func(wire.Key) bool, e
 
 // credentialRows adds a pool's validators by kind of credentials and by withdrawal address.
 func credentialRows(g *kit.Grid, counts wire.CredentialCounts) {
-	if len(counts.Kinds) == 0 {
+	_, hasUnknown := counts.Kinds[kindUnknown]
+	if len(counts.Kinds) == 0 || (len(counts.Kinds) == 1 && hasUnknown) {
 		return
 	}
 	var kinds []string

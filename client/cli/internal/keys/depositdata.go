@@ -55,7 +55,7 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	flags.StringVar(&f.network, "network", "", "network of the deposits: "+strings.Join(validator.NetworkNames(), ", ")+
 		", or any other name, such as custom, with --fork-version")
 	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a custom network")
-	flags.Uint64Var(&f.start, "start", 0, "index of the first key")
+	flags.Uint64Var(&f.start, "start", 0, "index in the seed of the first key")
 	flags.IntVar(&f.count, "count", 0, "number of keys")
 	flags.Uint64Var(&f.amountGwei, "amount-gwei", validator.ActivationGwei, "stake of each key in gwei")
 	flags.StringVar(&f.withdrawalAddress, "withdrawal-address", "", "execution address that receives withdrawals")

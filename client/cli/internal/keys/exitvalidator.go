@@ -73,7 +73,7 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags.StringVar(&f.capellaVersion,
 		"capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
 	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
-	flags.IntVar(&f.count, "count", 0, "take only this many validators of --pool, lowest index first (needs --print or --out)")
+	flags.IntVar(&f.count, "count", 0, "take only this many validators of --pool, lowest validator index first (needs --print or --out)")
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
 	flags.StringVar(&f.passwordFile, "password-file", "",
 		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
@@ -321,7 +321,7 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 			locked++
 		}
 	}
-	_ = g.Flush()
+	g.Note("INDEX is the validator index, as in index:%d, not the index in the seed.", validators[0].ValidatorIndex)
 	if locked > 0 {
 		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address",
 			format.Plural(locked, "validator"))

@@ -207,7 +207,8 @@ func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	}
 	places := l.byIndex[number]
 	if len(places) == 0 {
-		return "", fmt.Errorf("%w %s: give the whole public key; the servers know indexes only with --beacon-api", errNoIndex, number)
+		return "", fmt.Errorf("%w %s: if you mean the index in the seed, which keysteward keys list shows as INDEX, write %s%[2]s; "+
+			"otherwise give the whole public key: the servers know validator indexes only with --beacon-api", errNoIndex, number, seedPrefix)
 	}
 	if len(places) > 1 {
 		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(places), number)

@@ -56,8 +56,17 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		for _, key := range all.Keys {
 			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
 		}
-		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
+		g.Note("%s; total: %s%s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates), indexLegend(all.Keys))
 	})
+}
+
+// indexLegend keeps the column INDEX from being taken for the validator index.
+func indexLegend(keys []wire.Key) string {
+	i := slices.IndexFunc(keys, func(key wire.Key) bool { return !key.Imported })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("; INDEX is the index in the seed, as in %s%d", seedPrefix, keys[i].Index)
 }
 
 func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
@@ -73,6 +82,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		g.Row("public key", key.Pubkey)
 		g.Row("state", key.State)
 		g.Row("path", key.Path)
+		seedIndexRow(g, key)
 		g.Row("fence", key.Fence)
 		if key.State == wire.KeyStateShared {
 			g.Row("pods", podsOf(key))
@@ -94,7 +104,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("retired", retirement(key.RetiredReason, key.RetiredDetail))
 		}
 		if key.ValidatorIndex != nil {
-			g.Row("validator", fmt.Sprintf("%s, index %d", key.ValidatorStatus, *key.ValidatorIndex))
+			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)", key.ValidatorStatus, *key.ValidatorIndex))
 			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
 		}
 		stakeRows(g, key)
@@ -114,6 +124,12 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		assumedSourceRows(g, key.AssumedSource)
 		printEvents(ctx, g, c, pubkey, key)
 	})
+}
+
+func seedIndexRow(g *kit.Grid, key wire.Key) {
+	if key.Path != "" && !key.Imported {
+		g.Row("index in the seed", fmt.Sprintf("%d (%s%[1]d)", key.Index, seedPrefix))
+	}
 }
 
 // stakeRows adds the validator's submitted exit, and its credentials unless another row has them.

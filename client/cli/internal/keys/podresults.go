@@ -25,6 +25,12 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		return
 	}
 	g.Header("POD", "FAULTS", "SOLE KEYS", "KEYS IN USE", "BLOCKS ASKED", "LANDED", "SYNC ASKED", "RIGHT VOTES")
+	knowsChain := slices.ContainsFunc(pods, hasChainResults)
+	if !knowsChain {
+		for _, title := range []string{"KEYS IN USE", "BLOCKS ASKED", "LANDED", "SYNC ASKED", "RIGHT VOTES"} {
+			g.OmitIfAll(title, unknownResult)
+		}
+	}
 	for _, pod := range pods {
 		r := pod.Results
 		inUse := unknownResult
@@ -34,10 +40,18 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		g.Row(pod.Namespace+"/"+pod.Pod, faultsOf(r), r.SoleKeys, inUse, partOf(r.BlocksAsked, r.BlocksDue),
 			partOf(r.BlocksLanded, r.BlocksSigned), partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
-	g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them. Only --beacon-api shows that.")
+	if knowsChain {
+		g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
+	} else {
+		g.Note("No results from the chain yet. With the servers' --beacon-api, this table shows whether blocks land and votes are right.")
+	}
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
 		g.Note("No other pod serves a pod's sole keys as well. Before you stop it, make sure that a pod without faults can take them.")
 	}
+}
+
+func hasChainResults(p wire.PoolPod) bool {
+	return p.Results.BlocksDue+p.Results.SyncDue+p.Results.Votes > 0
 }
 
 func faultsOf(r *wire.PodResults) string {

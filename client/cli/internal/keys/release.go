@@ -24,7 +24,7 @@ type releaseFlags struct {
 func ReleaseCommand(a *kit.App) *cobra.Command {
 	f := &releaseFlags{}
 	cmd := &cobra.Command{
-		Use:   "release --pod NAME",
+		Use:   "release POD",
 		Short: "Release a pod's keys",
 		Long: `Release a pod's keys. They stay in quarantine until there is proof that the pod can no
 longer sign, and can be allocated again only then. With --pod-uid, other pods of the same
@@ -37,13 +37,13 @@ places is slashed: stop the validator permanently or switch its machine off firs
 flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward release --pod staking/validator-0",
-		Args:    kit.NoArguments,
+		Example: "  keysteward release staking/validator-0",
+		Args:    podArgument,
 		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&f.pod, "pod", "", "pod: NAME or NAMESPACE/NAME")
+	flags.StringVar(&f.pod, "pod", "", "pod, in place of the argument: NAME or NAMESPACE/NAME")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
 	flags.Int64Var(&f.fence, flagFence, 0, "fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
@@ -51,11 +51,22 @@ flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 	return cmd
 }
 
+// podArgument sets --pod to the argument. It runs before variables are read, so the argument overrides them as the flag does.
+func podArgument(cmd *cobra.Command, args []string) error {
+	if err := kit.OptionalArgument("pod")(cmd, args); err != nil || len(args) == 0 {
+		return err
+	}
+	if flag := kit.FlagText(cmd, "pod"); cmd.Flags().Changed("pod") && flag != args[0] {
+		return kit.Usagef("release takes one pod, got %q and --pod %q", args[0], flag)
+	}
+	return cmd.Flags().Set("pod", args[0])
+}
+
 const flagFence = "fence"
 
 func (f *releaseFlags) check(cmd *cobra.Command) error {
 	if err := kit.RequireFlags(cmd, "pod"); err != nil {
-		return err
+		return fmt.Errorf("release needs a pod: without an argument, %w", err)
 	}
 	if f.fence < 0 {
 		return kit.Usagef("--fence %d is negative", f.fence)

@@ -99,6 +99,8 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 		if err := n.throughKubernetes(cmd.Context(), &config); err != nil {
 			return nil, err
 		}
+	} else if !n.HasCredentials() {
+		Annotate(cmd, Anonymous, "true")
 	}
 	return client.New(config)
 }

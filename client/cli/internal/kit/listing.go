@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ type Listing struct {
 	states                 []string
 	OnlyNamespace, OnlyPod string
 	OnlyPool               string
+	allNamespaces          bool
 
 	Watching bool
 	// perKey means that the list grows with the number of keys, so that reading it can be slow.
@@ -39,7 +41,7 @@ func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, 
 // command also has the flag --watch, which calls run repeatedly.
 func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
 	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
-	cmd.PreRunE = func(*cobra.Command, []string) error { return l.checkState() }
+	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkNamespace()) }
 	l.AddListFlags(cmd)
 	return cmd
 }
@@ -58,7 +60,19 @@ func (l *Listing) ByState(cmd *cobra.Command, states []string) *cobra.Command {
 func (l *Listing) ByNamespace(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVarP(&l.OnlyNamespace, "namespace", "n", "", "show only this namespace")
 	WithoutVariable(cmd, "namespace")
+	cmd.Flags().BoolVarP(&l.allNamespaces, FlagAllNamespaces, "A", false, "show all namespaces, as without --namespace")
+	WithoutVariable(cmd, FlagAllNamespaces)
 	return cmd
+}
+
+// FlagAllNamespaces changes nothing. It exists because the users of kubectl type it.
+const FlagAllNamespaces = "all-namespaces"
+
+func (l *Listing) checkNamespace() error {
+	if l.allNamespaces && l.OnlyNamespace != "" {
+		return Usagef("--all-namespaces contradicts the namespace %q: omit one of them", l.OnlyNamespace)
+	}
+	return nil
 }
 
 func (l *Listing) ByPod(cmd *cobra.Command) *cobra.Command {

@@ -21,6 +21,8 @@ const (
 	CredentialsFrom = "source"
 	// LoggedOut is set if neither the context nor anything else has credentials.
 	LoggedOut = "logged-out"
+	// Anonymous is set if the command sends no credentials.
+	Anonymous = "anonymous"
 	// signedIn is set if the credential is the session of a person.
 	signedIn = "signed-in"
 )
