@@ -166,7 +166,7 @@ func requireIndexed(t *testing.T, l *launcherProcess, events int) {
 	var out string
 	require.Eventually(t, func() bool {
 		var err error
-		out, err = l.keysteward("cluster", "status")
+		out, err = l.keysteward("cluster", "status", "-o", "wide")
 		return err == nil && len(whole.FindAllString(out, -1)) == 3
 	}, patience, 100*time.Millisecond, "%s", out)
 	for i := range 3 {

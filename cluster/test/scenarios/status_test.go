@@ -19,12 +19,12 @@ func TestClusterStatusFollowsFailures(t *testing.T) {
 		var out string
 		require.Eventually(t, func() bool {
 			var err error
-			out, err = l.keysteward(t, "cluster", "status")
+			out, err = l.keysteward(t, "cluster", "status", "-o", "wide")
 			return succeeds == (err == nil) && regexp.MustCompile(pattern).MatchString(out)
 		}, patience, pollTime, "%s", latest(&out))
 		t.Log("\n" + out)
 	}
-	await(true, `(n\d-\S+ +\w+ +- +\d+ .* [\d.]+m?s\n){3}.*\n(?s:.*)n3-\S+: disk: \d+ MiB of`)
+	await(true, `(n\d-\S+ +\w+ +ready +\d+ .* [\d.]+m?s\n){3}.*\n(?s:.*)n3-\S+: disk: \d+ MiB of`)
 	l.stopNode(t, 2, syscall.SIGKILL)
 	await(true, `n3-\S+ +voter +unreachable `)
 	l.stopNode(t, 1, syscall.SIGKILL)
