@@ -218,7 +218,7 @@ func (s *snapshot) restoreItems(view *fsm.View) []item {
 	}
 	if s.unused.Validators {
 		it.action = "Stop the old cluster, then confirm."
-		it.text = "No logical cloud changes."
+		it.text = "Logical clouds do not change."
 	}
 	if s.unused.Validators && s.unused.Clouds {
 		it.text = "The cluster has the state of a backup."

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -62,7 +63,7 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/restore":
-			tell(w, wire.Restore{Number: 1, Open: true, CanHoldDeposits: true, Unused: wire.Unused{Validators: true}})
+			tell(w, wire.Restore{Number: 1, Open: true, CanHoldDeposits: true, WaitEndsAt: time.Now(), Unused: wire.Unused{Validators: true}})
 		case "PUT /v1/snapshot":
 			tell(w, wire.RestoredBackup{Number: 1, Changes: &[]wire.RestoreChange{}})
 		case "POST /v1/restore/confirm":

@@ -71,7 +71,7 @@ func effectsOfRestore(unused wire.Unused) string {
 }
 
 func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
-	if !r.WaitEndsAt.IsZero() {
+	if !r.WaitEndsAt.IsZero() && !r.Unused.Validators {
 		g.Note("keystores and exports wait until about %s", wallText(r.WaitEndsAt))
 	}
 	for _, p := range r.PausedKeys {
