@@ -28,7 +28,7 @@ help: ## list the targets
 
 .PHONY: run
 run: build ## start three nodes and a development chain until Ctrl-C; ARGS="--api-port 0" adds flags
-	@exec bin/keysteward-local --dir .local --context local --examples 2 --validators 2 --shared 3 $(ARGS)
+	@exec bin/keysteward-local --quickstart --dir .local $(ARGS)
 
 .PHONY: demo
 demo: build ## like run, but in a temporary folder, and stop when done; exit code 0 if successful

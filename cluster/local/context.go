@@ -16,6 +16,9 @@ type savedContext struct {
 	note string
 }
 
+// nextNote continues a note on the next line of the summary's table.
+const nextNote = "\n               "
+
 // saveContext saves the cluster's addresses and token file as the CLI context that --context names. A failure is only noted
 // in the summary, because the cluster works without a context.
 func (l *launcher) saveContext(ctx context.Context) savedContext {
@@ -30,17 +33,26 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 // saveContext stores the CLI context c in the file at path, and makes it the current context. Contexts of real (not local)
 // clusters are protected: such a context is never overwritten, and if it is the current one, it stays current.
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
-	note := c.Name + ", now the current one in " + path
+	var note string
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {
-		if old, found := f.Get(c.Name); found && old.LocalDir == "" {
-			return errors.New("another cluster has this name: choose one with --context")
+		old, replaces := f.Get(c.Name)
+		if replaces && old.LocalDir == "" {
+			return errors.New("another cluster has this name." + nextNote + "WARNING: commands with --context " + c.Name + " go to that cluster." +
+				nextNote + "Choose another name: --context NAME, with --quickstart for the examples")
 		}
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
-			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.\n%15sTo switch: keysteward context use %[1]s",
-				c.Name, f.Current, "")
+			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.%sTo switch: keysteward context use %[1]s",
+				c.Name, f.Current, nextNote)
 		} else {
+			note = c.Name + ", now the current one in " + path
+			if found && current.Name != c.Name {
+				note += nextNote + "To switch back: keysteward context use " + current.Name
+			}
 			f.Current = c.Name
+		}
+		if replaces && old.LocalDir != c.LocalDir {
+			note += nextNote + "It no longer leads to the development cluster in " + old.LocalDir + "."
 		}
 		return nil
 	})

@@ -16,6 +16,9 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 		current, server, saved, note string
 	}{
 		"earlier run":  {contexts.Context{Name: "local", LocalDir: "/old"}, "local", "new", "local", "now the current one"},
+		"other folder": {contexts.Context{Name: "local", LocalDir: "/old"}, "local", "new", "local", "to the development cluster in /old."},
+		"other name":   {contexts.Context{Name: "dev", LocalDir: "/old"}, "local", "new", "local", "To switch back: keysteward context use dev"},
+		"name warned":  {contexts.Context{Name: "local"}, "local", "old", "", "WARNING: commands with --context local go to that cluster"},
 		"real cluster": {contexts.Context{Name: "prod"}, "prod", "old", "local", "still go to prod"},
 		"name taken":   {contexts.Context{Name: "local"}, "local", "old", "", "was not saved"},
 	} {

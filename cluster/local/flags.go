@@ -22,6 +22,12 @@ const (
 
 const help = `Run a Keysteward cluster and a development chain on this machine.
 
+Without flags, this is --quickstart: three nodes, seven example pods, ETH for 100
+more keys, and the context "local" for keysteward. It takes free ports if the usual
+ones are in use. Its data is in ./.local, or in ~/.keysteward/local if that folder is
+not writable or belongs to other programs, as in your home folder. Other flags
+without --quickstart start an empty cluster.
+
 All data is in --dir: a restart with the same folder continues with the same chain,
 nodes, tokens, seed and ports. For scripts, its cluster.json lists addresses and
 process IDs.
@@ -32,6 +38,10 @@ is killed, all its processes end.
 
 WARNING: --dir contains all secrets of the cluster unencrypted. Never use it for
 real deposits.`
+
+const example = `  keysteward-local
+  keysteward-local --quickstart --dir secure --tls
+  keysteward-local --dir /tmp/cluster --api-port 0 --raft-port 0 --chain-port 0`
 
 // registerHelpFunction runs once, because cobra keeps the functions of templates in a global map.
 var registerHelpFunction = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagUsages", flaghelp.Usages) })
@@ -47,7 +57,7 @@ func Command(version string, signals <-chan os.Signal) *cobra.Command {
 		Use:     "keysteward-local",
 		Short:   "Run a Keysteward cluster and a development chain on this machine",
 		Long:    help,
-		Example: "  keysteward-local --examples 2\n  keysteward-local --dir /tmp/cluster --api-port 0 --raft-port 0 --chain-port 0",
+		Example: example,
 		Version: version,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -64,6 +74,11 @@ func Command(version string, signals <-chan os.Signal) *cobra.Command {
 			if cmd.Flags().Changed("nodes") && o.Nodes < 1 {
 				return fmt.Errorf("%w: --nodes %d: expected 1 to %d", ErrUsage, o.Nodes, maxNodes)
 			}
+			if o.quickstart || cmd.Flags().NFlag() == 0 {
+				if err := useQuickstart(cmd.Flags(), &o); err != nil {
+					return err
+				}
+			}
 			return Run(cmd.Context(), o, cmd.OutOrStdout(), signals)
 		},
 	}
@@ -78,6 +93,7 @@ func Command(version string, signals <-chan os.Signal) *cobra.Command {
 func bind(cmd *cobra.Command, o *Options) {
 	f := cmd.Flags()
 	f.SortFlags = false
+	f.BoolVar(&o.quickstart, flagQuickstart, false, "start the example cluster, as without flags; other flags change it")
 	f.StringVar(&o.Dir, "dir", DefaultDir, "data folder; created if missing")
 	f.IntVar(&o.Nodes, "nodes", 0, fmt.Sprintf("number of nodes (default: as before, else %d)", DefaultNodes))
 	f.IntVar(&o.APIPort.Number, flagAPIPort, DefaultAPIPort, "API port of the first node; the others use the next ones (0: any free ports)")
@@ -85,7 +101,8 @@ func bind(cmd *cobra.Command, o *Options) {
 		"Raft port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.ChainPort.Number, flagChainPort, DefaultChainPort, "JSON-RPC port of the chain (0: any free port)")
 	f.Uint64Var(&o.FundingETH, flagFundingETH, 0,
-		"initial balance of a new cluster's funding account in ETH (default: plenty); 'keysteward-local fund' adds to it")
+		"initial balance of a new cluster's funding account in ETH (default: plenty, except with --quickstart); "+
+			"'keysteward-local fund' adds to it")
 	f.IntVar(&o.Examples, "examples", 0, "number of example pods that get two keys each")
 	f.IntVar(&o.Validators, "validators", 0, "number of example validators that sign through the cluster, with two keys each")
 	f.IntVar(&o.Shared, "shared", 0, "number of example validators that divide the six keys of a shared pool, with two copies of each")

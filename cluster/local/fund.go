@@ -33,7 +33,7 @@ func fundCommand() *cobra.Command {
 		Use:   "fund --eth N",
 		Short: "Add ether to the funding account",
 		Long: `Send ether to the funding account of a running cluster that was created with
---` + flagFundingETH + `. It comes from another account of the same chain.`,
+--quickstart or --` + flagFundingETH + `. It comes from another account of the same chain.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if eth == 0 || eth > maxFundingETH {
@@ -41,7 +41,7 @@ func fundCommand() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), fundTime)
 			defer cancel()
-			balance, to, err := fund(ctx, dir, eth)
+			balance, to, err := fund(ctx, chosenDir(cmd.Flags(), dir), eth)
 			if err != nil {
 				return err
 			}

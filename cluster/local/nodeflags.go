@@ -33,7 +33,7 @@ type site struct {
 	folder  *folder
 	ports   ports
 	funding funding
-	// faucet is the account from which the command "fund" pays. It is unset unless --funding-eth limits the funding account.
+	// faucet is the account from which the command "fund" pays. It is unset unless the funding account has a limited balance.
 	faucet funding
 	tokens tokens
 	tls    certificates

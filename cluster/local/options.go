@@ -58,6 +58,9 @@ type Options struct {
 	NodeFlags []string
 	// Keysteward is the path of the nodes' binary. By default it is searched next to this program, and then in PATH.
 	Keysteward string
+
+	// quickstart gives a new cluster a realistic balance, and replaces ports that are in use unless they were set explicitly.
+	quickstart bool
 }
 
 // ErrUsage is wrapped by errors about invalid options.

@@ -38,7 +38,8 @@ func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) =
 //
 //   - A value other than 0 is used as given.
 //   - With the value 0, the ports of the previous start are reused if they are free. Otherwise any free ports are picked.
-//   - Without the flag, the ports of the previous start are reused. A new data folder gets the default ports.
+//   - Without the flag, the ports of the previous start are reused. A new data folder gets the default ports. If they are in
+//     use, --quickstart picks free ones.
 //
 // Raft ports cannot change after the first start, because the cluster's configuration contains them. The returned ports are
 // free, and stay reserved until the folder is closed.
@@ -47,7 +48,7 @@ func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, e
 	if !f.fresh {
 		before = f.saved.Ports
 	}
-	c := chooser{claims: &f.claims}
+	c := chooser{claims: &f.claims, flexible: o.quickstart}
 	var p ports
 	var err error
 	p.Raft, err = c.choose(ctx, flagRaftPort, o.RaftPort, before.Raft, nodes)
@@ -79,6 +80,8 @@ func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, e
 type chooser struct {
 	chosen []int
 	claims *claims
+	// flexible allows other ports instead of default or earlier ones that are in use.
+	flexible bool
 }
 
 func (c *chooser) choose(ctx context.Context, flag string, wanted Port, before []int, count int) ([]int, error) {
@@ -100,18 +103,16 @@ func (c *chooser) choose(ctx context.Context, flag string, wanted Port, before [
 		case err == nil:
 		case remembered && flag == flagRaftPort:
 			return nil, fmt.Errorf("--%s: %w; the cluster cannot change it: stop the program that uses it, or use another --dir", flag, err)
-		case remembered && wanted.Given:
+		case remembered && wanted.Given, c.flexible && !wanted.Given:
 			return c.pick(ctx, flag, count)
 		default:
-			return nil, fmt.Errorf("--%s: %w; %s", flag, err, otherPort(flag))
+			return nil, fmt.Errorf("--%s: %w; %s", flag, err, otherPort)
 		}
 	}
 	return list, nil
 }
 
-func otherPort(flag string) string {
-	return fmt.Sprintf("choose another one (0: any free one), or with make: make run ARGS=\"--%s 0\"", flag)
-}
+const otherPort = "choose another one (0: any free one)"
 
 func (c *chooser) pick(ctx context.Context, flag string, count int) ([]int, error) {
 	var list []int

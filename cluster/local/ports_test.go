@@ -133,7 +133,7 @@ func TestPortOfAnEarlierStartIsInUse(t *testing.T) { //nolint:paralleltest // se
 	before.API = []int{taken}
 	_, err = chooseAndRelease(t, Options{APIPort: Port{Number: DefaultAPIPort}}, folderWithPorts(before), 1)
 	require.ErrorIs(t, err, ErrPort)
-	require.ErrorContains(t, err, `make run ARGS="--api-port 0"`)
+	require.ErrorContains(t, err, "choose another one (0: any free one)")
 	p, err := chooseAndRelease(t, freePortOptions, folderWithPorts(before), 1) // as the error suggests
 	require.NoError(t, err)
 	require.NotEqual(t, taken, p.API[0])

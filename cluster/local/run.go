@@ -33,6 +33,8 @@ type launcher struct {
 	killAfter time.Duration
 
 	validators []*process
+	// dutiesBefore has the number of duties in the log of each example validator with fixed keys, at the time when it started.
+	dutiesBefore map[string]int
 
 	mu sync.Mutex
 	// written is the content of cluster.json, or nil before the file is written.
@@ -46,14 +48,14 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	if err := o.check(); err != nil {
 		return err
 	}
-	l := &launcher{options: o, console: &console{out: out}, killAfter: killAfter}
+	l := &launcher{options: o, console: &console{out: out}, killAfter: killAfter, dutiesBefore: make(map[string]int)}
 	l.binary, err = findKeysteward(o.Keysteward)
 	if err != nil {
 		return err
 	}
 	l.folder, err = openFolder(o.Dir)
 	if err != nil {
-		return err
+		return adviseOnFolder(err, o)
 	}
 	defer func() { err = errors.Join(err, l.folder.close()) }()
 	count, err := l.folder.nodes(o.Nodes)
@@ -68,14 +70,29 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	if err != nil {
 		return err
 	}
+	if o.quickstart && !o.APIPort.Given && p.API[0] != DefaultAPIPort {
+		l.console.printf("This cluster uses other ports than the manual, whose examples have %d.\n", DefaultAPIPort)
+	}
 	l.site = &site{folder: l.folder, ports: p}
 	l.site.Flags = func(int) []string { return o.NodeFlags }
 	// This is a variable, because the older releases that --keysteward can name would refuse the flag.
-	l.site.Env = []string{"KEYSTEWARD_TOKEN_HINT=After make run, there is one in the file .local/tokens/admin."}
+	l.site.Env = []string{"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin."}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
 	l.nodes = newSupervisor(l.spawner, l.binary, l.site, l.reportEnd)
 	return l.runUntilSignal(ctx, count, signals)
+}
+
+// adviseOnFolder adds the next step to an error of openFolder.
+func adviseOnFolder(err error, o Options) error {
+	another := "choose another folder with --dir"
+	if o.quickstart {
+		another = "choose another folder with --" + flagQuickstart + " --dir FOLDER"
+	}
+	if file, unread := ReadClusterFile(o.Dir); errors.Is(err, ErrDirInUse) && unread == nil && len(file.Nodes) > 0 {
+		return fmt.Errorf("%w, whose web page is %s/: use that cluster, stop it, or %s", err, file.Nodes[0].API, another)
+	}
+	return fmt.Errorf("%w: %s", err, another)
 }
 
 func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan os.Signal) error {

@@ -19,7 +19,7 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	if err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
 	}
-	path := l.folder.in("validators", name+".log")
+	path := l.validatorLog(name)
 	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
 	}
@@ -35,6 +35,9 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 		return err
 	}
 	l.validators = append(l.validators, p)
+	if pool == "" {
+		l.dutiesBefore[name] = countDuties(before)
+	}
 	return await.Poll(ctx, func() (bool, error) {
 		if !p.running() {
 			return false, fmt.Errorf("%s stopped: see %s", name, path)
@@ -46,6 +49,8 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 		return exists(l.folder.in("validators", name+".json")), nil
 	})
 }
+
+func (l *launcher) validatorLog(name string) string { return l.folder.in("validators", name+".log") }
 
 // joined is the text that a pod logs when a shared pool assigns keys to it.
 var joined = []byte("share changed")

@@ -54,15 +54,16 @@ func (s summary) String() string {
 	}
 	fmt.Fprintf(&b, "\nTry in another terminal:\n")
 	try(&b, "see what the cluster is doing", quote(s.Binary)+" status --watch "+s.access())
+	try(&b, "keys for another pod", s.allocate())
 	if s.HasSharedPool {
 		try(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C", s.joinPool())
-	} else {
-		try(&b, "keys for another pod", s.allocate())
 	}
 	try(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
 	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so those words must stay.
-	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. docs/start/getting-started.md has more to try.\n")
+	// The page's address is repeated, because the table has scrolled off a small terminal.
+	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. Its web page is %s/\n", page.API)
+	fmt.Fprintf(&b, "More to try: %s\n", manualPage(s.Binary, "docs/start/getting-started.md"))
 	fmt.Fprintf(&b, "Ctrl-C stops everything and keeps the data in %s.\n", s.Dir)
 	return b.String()
 }

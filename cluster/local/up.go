@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/client/keystore"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	keysPerExample = "2"
+	keysPerExample = 2
 	// exampleTime is the timeout for allocating an example's keys. Their deposits take some seconds.
 	exampleTime = "3m"
 )
@@ -49,6 +50,9 @@ func (l *launcher) up(ctx context.Context, count int) error {
 		steps = append(steps, step{"shared pool " + examplePool, l.createPool})
 		validators("shared-", examplePool, l.options.Shared)
 	}
+	if l.options.Validators > 0 && !l.folder.fresh && !l.options.Once {
+		steps = append(steps, step{"next attestations", l.awaitAttestations})
+	}
 	for _, step := range steps {
 		if err := context.Cause(ctx); err != nil {
 			return err
@@ -75,7 +79,7 @@ func (l *launcher) remember(count int) error {
 	m.Ports = l.site.ports
 	m.TLS = m.TLS || l.options.TLS
 	if l.folder.fresh {
-		m.FundingETH = l.options.FundingETH
+		m.FundingETH = l.options.initialETH()
 	}
 	if m.GenesisTime == 0 {
 		m.GenesisTime = time.Now().Unix() - beaconChainAge
@@ -129,7 +133,7 @@ func (l *launcher) startChain(ctx context.Context) error {
 		Logger:    slog.New(slog.NewTextHandler(l.console.lines(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if errors.Is(err, devchain.ErrListen) {
-		return fmt.Errorf("--%s: %w; %s", flagChainPort, err, otherPort(flagChainPort))
+		return fmt.Errorf("--%s: %w; %s", flagChainPort, err, otherPort)
 	}
 	if err != nil {
 		return err
@@ -208,5 +212,5 @@ func (l *launcher) allocate(ctx context.Context, i int) error {
 		}
 	}
 	return l.client(ctx, l.site.tokens.Operator, "allocate",
-		"--pod", pod, "--keys", keysPerExample, "--out", out, "--layout", string(layout), "--timeout", exampleTime)
+		"--pod", pod, "--keys", strconv.Itoa(keysPerExample), "--out", out, "--layout", string(layout), "--timeout", exampleTime)
 }

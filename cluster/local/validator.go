@@ -44,6 +44,7 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 		Long:  validatorHelp,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			dir = chosenDir(cmd.Flags(), dir)
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
 			first, stop := context.WithCancel(ctx)

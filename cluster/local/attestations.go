@@ -1,0 +1,62 @@
+package local
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/cluster/await"
+)
+
+// awaitAttestations waits until the example validators have recovered from the stop of the cluster, during which they have missed
+// duties. Each key attests once in an epoch, and the nodes look for silent keys once in an epoch, so this takes up to two epochs.
+// A validator that does not recover does not fail the start: `keysteward status` reports it.
+func (l *launcher) awaitAttestations(ctx context.Context) error {
+	const patienceInEpochs = 4
+	chain := l.site.beacon()
+	limited, cancel := context.WithTimeout(ctx, patienceInEpochs*time.Duration(chain.SlotsPerEpoch*chain.SecondsPerSlot)*time.Second)
+	defer cancel()
+	err := await.Poll(limited, func() (bool, error) { return l.allKeysHadADuty(), nil })
+	for i := 0; err == nil && i < len(l.site.ports.API); i++ {
+		err = l.awaitNoMissedDuties(limited, i)
+	}
+	if err != nil && ctx.Err() == nil {
+		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n", l.folder.in("validators"))
+	}
+	return context.Cause(ctx)
+}
+
+// allKeysHadADuty reports whether each example validator with fixed keys has asked for a signature with all of them since it started.
+func (l *launcher) allKeysHadADuty() bool {
+	for name, before := range l.dutiesBefore {
+		log, _ := os.ReadFile(l.validatorLog(name))
+		if countDuties(log) < before+validatorKeys {
+			return false
+		}
+	}
+	return true
+}
+
+// countDuties counts the lines of [exampleValidator.attest] in a log.
+func countDuties(log []byte) int { return bytes.Count(log, []byte("\nslot ")) }
+
+// awaitNoMissedDuties waits until node i reports no missed duties of an example validator.
+func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
+	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURL(i))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	missesDuties := func(item wire.AttentionItem) bool {
+		isAbout := func(v *process) bool { return item.Object == defaultNamespace+"/"+v.name }
+		return item.Code == attention.DutiesMissed.Code() && slices.ContainsFunc(l.validators, isAbout)
+	}
+	return await.Poll(ctx, func() (bool, error) {
+		overview, err := c.Overview(ctx)
+		return err == nil && !slices.ContainsFunc(overview.Attention.Items, missesDuties), nil
+	})
+}
