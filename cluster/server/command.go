@@ -23,6 +23,16 @@ func AddCommands(root *cobra.Command, version string) {
 	}
 }
 
+// serverExample works in a new folder, so that it cannot overwrite a key-encryption key.
+const serverExample = `  # One empty node for a trial. keysteward-local starts three, with a chain and example pods.
+  cd "$(mktemp -d)"
+  (umask 077; openssl rand -hex 32 > kek; openssl rand -hex 32 > token)
+  hash=$(printf %s "$(cat token)" | sha256sum | cut -c 1-64)
+  printf '{"tokens": [{"name": "me", "role": "admin", "sha256": "%s"}]}' "$hash" > hashes.json
+  keysteward server --name n1 --peers n1=127.0.0.1:8300 --data-dir data \
+    --seal "file:$PWD/kek" --token-hashes hashes.json &
+  keysteward login trial --server http://127.0.0.1:8200 --token-file token`
+
 func newServerCommand(version string) *cobra.Command {
 	o := options{version: version}
 	cmd := &cobra.Command{
@@ -38,7 +48,7 @@ joins the existing cluster; /readyz says what it waits for.
 
 Exit code 2 means that the flags or variables themselves are invalid. After any
 other failure, start the node again: a file or an address may only be late.`,
-		Example: "  keysteward server --name n1 --peers n1=127.0.0.1:8300 --data-dir data --seal file:/etc/keysteward/kek",
+		Example: serverExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			queue, err := o.observability.logQueue()
