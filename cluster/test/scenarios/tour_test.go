@@ -21,15 +21,19 @@ import (
 
 // firstTerminal starts `make run` with the programs that other tests have built. `make chaos` is only a dry run, because the
 // package chaos has a run of its own.
-const firstTerminal = `
-set -euo pipefail
-ip link set lo up
+const firstTerminal = strictShell + `
 make() {
 	if [[ $1 == chaos ]]; then set -- --dry-run "$@"; fi
 	command make --old-file=build --old-file=setup "$@"
 }
 : >run.log
-make run >run.log 2>&1 &
+make run >run.log 2>&1 &` + awaitSummary
+
+const strictShell = `
+set -euo pipefail
+ip link set lo up`
+
+const awaitSummary = `
 until grep -q 'Ctrl-C stops everything' run.log; do
 	kill -0 $! || { cat run.log; exit 1; }
 	sleep 0.1
@@ -53,9 +57,6 @@ make kubernetes-down
 kill "$(sed -n 's/.*Restart it: kill .* //p' run.log | tail -1)"
 wait
 `
-
-// awaitAttestations is needed if the restart took two epochs, because the example validators have then really missed duties.
-const awaitAttestations = `while [[ $(keysteward status) == *'misses duties'* ]]; do sleep 0.5; done`
 
 const useMovedCloud = `
 keysteward kubeconfig get shop blog --out .local/bob --force
@@ -83,18 +84,14 @@ func TestTour(t *testing.T) {
 		tour,
 		[]printedCommand{{text: reloadWebPage}, {text: restartKilledNode}},
 		httpAPI,
-		[]printedCommand{{text: finishTour}, {text: firstTerminal}, {text: awaitAttestations}},
+		[]printedCommand{{text: finishTour}, {text: firstTerminal}},
 		tour,
 		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}, {text: deleteMovedCloud}},
 		cleanUp,
 		[]printedCommand{{text: "keysteward clouds clusters get acme eu || echo unregistered", output: []string{"unregistered"}}},
 	)
 
-	outputs := runInOneShell(t, linkedClone(t, root), commands)
-
-	for i, command := range commands {
-		require.Regexp(t, command.pattern(), outputs[i], command.text)
-	}
+	requirePrinted(t, linkedClone(t, root), commands)
 }
 
 // printedCommand is a command of a page, with the lines that it must print in this order. In these, "…" stands for any text.
@@ -111,9 +108,12 @@ func (c printedCommand) pattern() string {
 	return "(?m)" + strings.Join(lines, "(?s:.+)")
 }
 
+// fencedCode matches a program in a page, with its language and its text.
+var fencedCode = regexp.MustCompile("(?s)```(\\w+)\n(.*?)```")
+
 func printedCommands(t *testing.T, page string) (commands []printedCommand) {
 	t.Helper()
-	for line := range strings.SplitSeq(page, "\n") {
+	for line := range strings.SplitSeq(fencedCode.ReplaceAllString(page, ""), "\n") {
 		code, isCode := strings.CutPrefix(line, "    ")
 		output, isOutput := strings.CutPrefix(code, "# ")
 		last := len(commands) - 1
@@ -121,7 +121,7 @@ func printedCommands(t *testing.T, page string) (commands []printedCommand) {
 		case !isCode:
 		case isOutput:
 			commands[last].output = append(commands[last].output, output)
-		case strings.HasPrefix(code, " "), code == "}":
+		case strings.HasPrefix(code, " "), code == "}", code == "done":
 			commands[last].text += "\n" + code
 		default:
 			commands = append(commands, printedCommand{text: code})
