@@ -28,7 +28,12 @@ func (c *Call) admit(r *Route) (access.Caller, error) {
 // Invoke runs an operation of the API with the caller's credentials, on the leader if the operation requires that. body is
 // sent as JSON, and the answer is decoded into the last argument. Either can be nil. The operation's errors are of type
 // *[problem.Problem].
-func (c *Call) Invoke(method, target string, body, into any) (err error) {
+func (c *Call) Invoke(method, target string, body, into any) error {
+	return c.InvokeContext(c.Context(), method, target, body, into)
+}
+
+// InvokeContext is [Call.Invoke] with a context that is derived from [Call.Context], such as one with a deadline.
+func (c *Call) InvokeContext(ctx context.Context, method, target string, body, into any) (err error) {
 	var data []byte
 	if body != nil {
 		data, err = json.Marshal(body)
@@ -37,7 +42,7 @@ func (c *Call) Invoke(method, target string, body, into any) (err error) {
 		}
 	}
 	outer := c.Request()
-	r, err := http.NewRequestWithContext(context.WithValue(c.Context(), invokedKey{}, c.Caller), method, target, bytes.NewReader(data))
+	r, err := http.NewRequestWithContext(context.WithValue(ctx, invokedKey{}, c.Caller), method, target, bytes.NewReader(data))
 	if err != nil {
 		return problem.New(problem.NotFound, "no such path")
 	}
