@@ -1,0 +1,21 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// AttentionOf lists the items about the given objects that the caller sees. Unlike [Service.Attention], it omits none of them
+// because many other objects have the same problem. Its result can be up to a second old.
+func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention {
+	own := &snapshot{census: &census{}}
+	s.snapshot(time.Second).eachItem(&c, func(it *item) {
+		if slices.Contains(objects, it.object) {
+			own.items = append(own.items, *it)
+		}
+	})
+	return own.attention(&c)
+}
