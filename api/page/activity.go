@@ -19,7 +19,11 @@ type activityList struct {
 	// Key is set if the events are the history of this key. Notes then says what that history cannot show.
 	Key   string
 	Notes []string
+
+	visit *visit
 }
+
+func (l activityList) NodeName(id string) string { return l.visit.NodeName(id) }
 
 func (v *visit) activity() (any, error) {
 	before, err := v.position()
@@ -30,7 +34,7 @@ func (v *visit) activity() (any, error) {
 	if k, err := events.FindKey(v.state, "q", search); err == nil && v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k), nil
 	}
-	var list activityList
+	list := activityList{visit: v}
 	list.Events, list.Next = events.List(v.state, v.call.Caller, events.Filter{
 		Before: before, Area: wire.Area(v.Param("area")), Search: search, Limit: pageRows,
 	})
@@ -45,5 +49,5 @@ func (v *visit) keyHistory(k *fsmpb.Key) activityList {
 	history := events.OfKey(v.state, k)
 	slices.Reverse(history.Events)
 	pubkey := httpserver.Hex(k.GetPubkey())
-	return activityList{Events: history.Events, Key: pubkey, Notes: history.Notes, Records: "/v1/audit?limit=10000&key=" + pubkey}
+	return activityList{Events: history.Events, Key: pubkey, Notes: history.Notes, Records: "/v1/audit?limit=10000&key=" + pubkey, visit: v}
 }

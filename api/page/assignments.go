@@ -22,7 +22,8 @@ const (
 type assignmentList struct {
 	Namespaces []string
 	Pods       []podRow
-	Keys       []keyRow
+	Columns    columns
+	Keys       keyTable
 	// Matches is the number of pods on all pages.
 	Matches int
 	Next    string
@@ -69,18 +70,34 @@ func (v *visit) assignments() (any, error) {
 			return list, nil
 		}
 	}
+	var err error
+	list.Keys, err = v.keyTable(s, visible, named)
+	list.Next = list.Keys.Next
+	return list, err
+}
+
+// keyTable is one page of a list of keys.
+type keyTable struct {
+	Rows    []keyRow
+	Columns columns
+	Next    string
+}
+
+func (v *visit) keyTable(s *search, visible []pod, named []*fsmpb.Key) (table keyTable, _ error) {
 	from, err := hex.DecodeString(v.Param("after"))
 	if err != nil {
-		return nil, problem.BadField("after", "expected hex digits")
+		return table, problem.BadField("after", "expected hex digits")
 	}
 	for k := range s.keys(visible, named, from) {
-		if len(list.Keys) == pageRows {
-			list.Next = hex.EncodeToString(k.GetPubkey())
+		if len(table.Rows) == pageRows {
+			table.Next = hex.EncodeToString(k.GetPubkey())
 			break
 		}
-		list.Keys = append(list.Keys, v.keyRow(k))
+		row := v.keyRow(k)
+		table.Columns.addKey(row)
+		table.Rows = append(table.Rows, row)
 	}
-	return list, nil
+	return table, nil
 }
 
 func groupsOf(pods []pod) map[string]*group {
@@ -123,6 +140,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 		row.Toggle = v.Link("open", toggled(open, row.FullName))
 		row.Group = groups[p.GetNamespace()]
 		delete(groups, p.GetNamespace())
+		list.Columns.addPod(row)
 		list.Pods = append(list.Pods, row)
 	}
 }

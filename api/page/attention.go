@@ -7,6 +7,8 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/page/action"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // attentionRow is an attention item with its button. The button is a link, opens a dialog, or copies a value.
@@ -41,9 +43,31 @@ func (v *visit) Needs() attentionRows {
 	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
+// needsOf returns all items about a key's or pod's objects, and about the pauses that would cover it.
+func (v *visit) needsOf(objects []string, pauses []*fsmpb.PauseTarget) (rows attentionRows) {
+	for _, t := range pauses {
+		objects = append(objects, fsm.TargetName(t))
+	}
+	for _, item := range v.cfg.Overview.AttentionOf(v.call.Caller, objects...).Items {
+		isCloud := item.Area == wire.AreaClouds
+		isPoolNamedAll := item.Object == fsm.TargetName(fsm.AllTarget()) && attention.Of(item) != attention.SigningPaused
+		if isCloud || isPoolNamedAll {
+			continue
+		}
+		row := v.attentionRowOf(item)
+		row.Link = ""
+		rows.First = append(rows.First, row)
+	}
+	return rows
+}
+
 var solvingDialogs = map[*attention.Kind]struct{ action, label string }{
 	attention.RestoreUnconfirmed: {"restore", "Confirm restore…"},
 	attention.DepositsStopped:    {"resume", "Resume deposits…"},
+}
+
+func (v *visit) mayResume(object string) bool {
+	return v.May("unpause") && action.MayResume(v.call.Caller, v.state, object)
 }
 
 func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
@@ -51,9 +75,15 @@ func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
 	kind := attention.Of(item)
 	isPause := (kind == attention.SigningPaused || kind == attention.KeyRunsElsewhere) && item.Object != ""
 	switch d := solvingDialogs[kind]; {
-	case isPause && v.May("unpause") && action.MayResume(v.call.Caller, v.state, item.Object):
+	case isPause && v.mayResume(item.Object):
 		n.Dialog = "/actions/unpause?object=" + url.QueryEscape(item.Object)
 		n.Label = "Resume signing…"
+	case podLink(item.Area, item.Object) != "":
+		n.Link = podLink(item.Area, item.Object)
+		n.Label = "Show pod"
+	case keyLink(strings.TrimPrefix(item.Object, "key ")) != "":
+		n.Link = keyLink(strings.TrimPrefix(item.Object, "key "))
+		n.Label = "Show key"
 	case isPause:
 	case v.May(d.action):
 		n.Dialog = "/actions/" + d.action + "?object=" + url.QueryEscape(item.Object)
@@ -61,9 +91,6 @@ func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
 	case kind == attention.FundsLow && item.Object != "":
 		n.Label = "Copy address"
 		n.Copy = item.Object
-	case item.Area == wire.AreaKeys && strings.Contains(item.Object, "/"):
-		n.Link = "/assignments?" + url.Values{"q": {item.Object}, "open": {item.Object}}.Encode() + "#filters"
-		n.Label = "Show pod"
 	case kind == attention.CloudFailed, kind == attention.CloudWaiting:
 		n.Link = "/ui/clouds?open=" + url.QueryEscape(item.Object)
 		n.Label = "Show cloud"

@@ -38,6 +38,14 @@ type step struct {
 	At          time.Time
 }
 
+// Columns counts the columns of the table. Only pending deposits have a reason to wait.
+func (l *depositList) Columns() int {
+	if len(l.Pending) == 0 {
+		return 9
+	}
+	return 10
+}
+
 func (v *visit) deposits() (any, error) {
 	after, err := v.position()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/page/action"
@@ -46,5 +47,9 @@ func (s *Service) submitDialog(c *httpserver.Call) (httpserver.Answer, error) {
 	if p, failed := errors.AsType[*problem.Problem](err); failed {
 		return sendPage(c, p.Kind.Status, "dialog", dialogForm{Dialog: d, Address: c.Request().URL.RequestURI(), Error: p.Detail, Form: form})
 	}
-	return seeOther(d.Back + "?done=" + c.Param("action")), err
+	separator := "?"
+	if strings.Contains(d.Back, "?") {
+		separator = "&"
+	}
+	return seeOther(d.Back + separator + "done=" + c.Param("action")), err
 }

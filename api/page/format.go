@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/keysteward/keysteward/api/page/internal/address"
 	"github.com/keysteward/keysteward/api/page/static"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -26,8 +27,9 @@ var formats = template.FuncMap{
 	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },
-	"words":  words,
-	"member": memberStatus, "poolPod": poolPodStatus, "podResults": podResultCells, "state": stateWord, "parts": parts,
+	"words": words, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod,
+	"add":    func(a, b int64) int64 { return a + b },
+	"member": memberStatus, "poolPod": poolPodStatus, "results": resultsOf, "state": stateWord, "parts": parts,
 }
 
 // status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, lead, warn or bad.

@@ -18,7 +18,9 @@ type keyRow struct {
 	Pubkey, Pool, Detail                        string
 	Status                                      status
 	Index, Validator, Explorer, Balance, Signed string
-	MayRetire, MayPause, MayAudit               bool
+	MayRetire, MayPause                         bool
+	// Linked is false for a visitor without sign-in, who cannot open the pages of keys and pods.
+	Linked bool
 }
 
 var keyStates = [...]struct {
@@ -55,7 +57,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
-		MayAudit:  v.call.Caller.ReadsAudit(),
+		Linked:    v.SignedIn(),
 	}
 	v.showPause(&row, k)
 	if row.Validator != "" {

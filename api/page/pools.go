@@ -127,25 +127,3 @@ func poolPodStatus(p wire.PoolPod) status {
 	}
 	return status{"wait", "Ready, not working"}
 }
-
-// podResultCells returns a pod's row in the table of results. The results can be nil.
-func podResultCells(r *wire.PodResults) []string {
-	const unknown = "Unknown"
-	partOf := func(part, all int64) string {
-		if all == 0 {
-			return unknown
-		}
-		return number(part) + " of " + number(all)
-	}
-	if r == nil {
-		return []string{unknown, unknown, unknown, unknown, unknown, unknown}
-	}
-	inUse := unknown
-	if r.KeysInUse != nil {
-		inUse = number(*r.KeysInUse)
-	}
-	return []string{
-		inUse, number(r.SoleKeys), partOf(r.BlocksAsked, r.BlocksDue), partOf(r.BlocksLanded, r.BlocksSigned),
-		partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes),
-	}
-}

@@ -40,6 +40,12 @@ var allViews = []view{
 	{"activity", "Activity", "/ui/activity", "", allAreas, (*visit).activity},
 }
 
+// objectViews show the key or pod that the parameter `open` names. They are not in the navigation.
+var objectViews = []view{
+	{"key", "Key", "/ui/key", wire.AreaKeys, "keys deposits cluster", (*visit).key},
+	{"pod", "Pod", "/ui/pod", wire.AreaKeys, "keys deposits cluster", (*visit).pod},
+}
+
 func (s *Service) views() []view {
 	return slices.DeleteFunc(slices.Clone(allViews), func(v view) bool { return v.Area == wire.AreaClouds && !s.HasClouds() })
 }
@@ -73,7 +79,8 @@ const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
 	views := s.views()
-	i := slices.IndexFunc(views, func(v view) bool { return v.Name == name })
+	served := slices.Concat(views, objectViews)
+	i := slices.IndexFunc(served, func(v view) bool { return v.Name == name })
 	if i < 0 {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such view")
 	}
@@ -82,7 +89,7 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 			return httpserver.Answer{}, problem.BadField(name, "longer than %d bytes", maxParameter)
 		}
 	}
-	shown := views[i]
+	shown := served[i]
 	if shown.Name == "clouds" && c.Query.Get("open") != "" {
 		shown.Name = "cloud"
 		shown.Title = c.Query.Get("open")
@@ -139,6 +146,19 @@ func (v *visit) May(name string) bool     { return action.Offered(name, v.call.C
 func (v *visit) Param(name string) string { return v.call.Query.Get(name) }
 func (v *visit) LastEvent() string        { return events.LastID(v.state) }
 func (v *visit) RestoreOpen() bool        { return v.state.RestoreOpen() }
+
+// Section returns the path of the navigation's entry that the view belongs to.
+func (v *visit) Section() string {
+	if slices.ContainsFunc(objectViews, func(o view) bool { return o.Name == v.View.Name }) {
+		return "/assignments"
+	}
+	return v.View.Path
+}
+
+// HasBeaconNode reports whether the cluster reads validators and their duties from the chain.
+func (v *visit) HasBeaconNode() bool {
+	return v.cfg.Validators.Beacon != nil || v.ChainDuties.Epoch > 0
+}
 
 // KeysInUse counts the keys that are assigned to a pod or shared.
 func (v *visit) KeysInUse() int64 { return v.Keys.Counts["held"] + v.Keys.Counts["shared"] }

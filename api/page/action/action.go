@@ -3,6 +3,7 @@
 package action
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ type Dialog struct {
 	// Seen identifies the state that the dialog describes. The form sends it back, and is rejected if the state has changed, so
 	// that a person confirms only what they have read.
 	Seen string
-	// Back is the path of the view that shows the result.
+	// Back is the address of the view that shows the result.
 	Back string
 
 	run func(form url.Values) error
@@ -63,11 +64,12 @@ var actions = map[string]struct {
 	// who and wholeCluster repeat the API's access rules, so that the page can hide buttons that would fail.
 	who          access.Rule
 	wholeCluster bool
-	back, done   string
+	// back is for dialogs that do not lead back to the page of their key or pod.
+	back, done string
 }{
-	"release":  {release, access.Changers, false, "/assignments", "The keys were released."},
-	"withdraw": {withdraw, access.Changers, false, "/assignments", "The request was withdrawn."},
-	"retire":   {retire, access.Changers, true, "/assignments", "The key was retired."},
+	"release":  {release, access.Changers, false, "", "The keys were released."},
+	"withdraw": {withdraw, access.Changers, false, "", "The request was withdrawn."},
+	"retire":   {retire, access.Changers, true, "", "The key was retired."},
 	"resume":   {resume, access.Changers, true, "/ui/deposits", "Deposits were resumed."},
 	"pause":    {pause, access.Changers, false, "/ui/overview", "The remote signer was paused."},
 	"unpause":  {unpause, access.Changers, false, "/ui/overview", "The pause was ended."},
@@ -98,7 +100,7 @@ func Open(name string, r Request) (*Dialog, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Back = a.back
+	d.Back = cmp.Or(d.Back, a.back)
 	return d, nil
 }
 

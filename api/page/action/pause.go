@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/page/internal/address"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
@@ -64,7 +65,7 @@ func pause(r Request) (*Dialog, error) {
 			format.Plural(keys, "key"), pods[0].Namespace, pods[0].Pod, pods[0].PodUID)
 	}
 	return &Dialog{
-		Title: "Pause signing for " + targetTitle(t), Text: text, Button: "Pause signing", Reason: true,
+		Title: "Pause signing for " + targetTitle(t), Text: text, Button: "Pause signing", Reason: true, Back: address.OfTarget(t),
 		run: func(form url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/signing/pause", wire.PauseRequest{Targets: named, Reason: form.Get("reason")}, nil)
 		},
@@ -82,7 +83,7 @@ func unpause(r Request) (*Dialog, error) {
 	}
 	d := &Dialog{
 		Title: "Resume signing for " + targetTitle(t), Text: "Paused by " + p.GetBy() + ": " + p.GetReason(), Button: "Resume signing",
-		Seen: fmt.Sprint(p.GetCause(), p.GetWallMs()),
+		Seen: fmt.Sprint(p.GetCause(), p.GetWallMs()), Back: address.OfTarget(t),
 	}
 	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		d.Danger = &Danger{

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/page/internal/address"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
@@ -19,7 +20,9 @@ func release(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "pod %s has no keys", problem.Quote(r.Object))
 	}
 	keys := format.Plural(len(a.GetKeys()), "key")
-	d := &Dialog{Title: "Release " + keys + " of " + r.Object, Seen: fmt.Sprint(a.GetPod().GetUid(), " ", a.GetFence())}
+	d := &Dialog{
+		Title: "Release " + keys + " of " + r.Object, Seen: fmt.Sprint(a.GetPod().GetUid(), " ", a.GetFence()), Back: address.Pod(r.Object),
+	}
 	d.Danger = &Danger{
 		Title: "If this pod still runs, " + format.Plural(len(a.GetKeys()), "validator") + " can be slashed",
 		Text:  "Another pod would sign with the same keys. Slashed validators lose part of their stake and have to exit. This cannot be undone.",
@@ -56,7 +59,7 @@ func withdraw(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "pod %s has no pending request", problem.Quote(r.Object))
 	}
 	return &Dialog{
-		Title: "Withdraw the request of " + r.Object, Button: "Withdraw request", Seen: q.GetPod().GetUid(),
+		Title: "Withdraw the request of " + r.Object, Button: "Withdraw request", Seen: q.GetPod().GetUid(), Back: address.Pod(r.Object),
 		Text: "No further deposits are signed for it. Signed ones continue, and their keys become free. A running pod can request keys again.",
 		run:  func(url.Values) error { return r.deleteAllocation(q.GetPod(), 0, false) },
 	}, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/page/internal/address"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
@@ -23,7 +24,7 @@ func retire(r Request) (*Dialog, error) {
 	risks, force := retirementRisks(conditions.Recorded(r.View, k))
 	return &Dialog{
 		Title: "Retire key " + name[:10] + "…", Text: "The key is never assigned again.", Reason: true,
-		Seen: fmt.Sprint(k.GetState(), k.GetFence()),
+		Seen: fmt.Sprint(k.GetState(), k.GetFence()), Back: address.Key(name),
 		Danger: &Danger{
 			Title: "This does not exit the validator", Name: name[:10], Button: "Retire key",
 			Text: "Its stake stays deposited and shrinks while the validator does not run. Exit it first with keysteward keys exit." + risks,
