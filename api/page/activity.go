@@ -44,6 +44,12 @@ func (v *visit) activity() (any, error) {
 	return list, nil
 }
 
+// Areas returns the areas by which events can be filtered.
+func (v *visit) Areas() []string {
+	all := []string{"keys", "deposits", "clouds", "cluster"}
+	return slices.DeleteFunc(all, func(area string) bool { return !v.Uses(wire.Area(area)) })
+}
+
 // keyHistory ignores the selected area, so that no filter hides a pod or a gap.
 func (v *visit) keyHistory(k *fsmpb.Key) activityList {
 	history := events.OfKey(v.state, k)

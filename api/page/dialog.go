@@ -20,8 +20,9 @@ type dialogForm struct {
 }
 
 func (s *Service) openDialog(c *httpserver.Call) (*action.Dialog, error) {
+	o := s.cfg.Overview.Overview(c.Caller)
 	return action.Open(c.Param("action"), action.Request{
-		Call: c, Object: c.Query.Get("object"), Cluster: s.cfg.Overview.Overview(c.Caller).Cluster,
+		Call: c, Object: c.Query.Get("object"), Cluster: o.Cluster, Unused: o.Unused,
 		ReleaseIsProof: s.cfg.Validators.Witness == validators.WitnessNone,
 	})
 }

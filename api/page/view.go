@@ -46,8 +46,21 @@ var objectViews = []view{
 	{"pod", "Pod", "/ui/pod", wire.AreaKeys, "keys deposits cluster", (*visit).pod},
 }
 
-func (s *Service) views() []view {
-	return slices.DeleteFunc(slices.Clone(allViews), func(v view) bool { return v.Area == wire.AreaClouds && !s.HasClouds() })
+// Views returns the entries of the navigation, which has none for a product that is not in use.
+func (v *visit) Views() []view {
+	return slices.DeleteFunc(slices.Clone(allViews), func(entry view) bool { return !v.Uses(entry.Area) })
+}
+
+// Uses reports whether the product that an area belongs to is in use.
+func (v *visit) Uses(area wire.Area) bool {
+	switch area {
+	case wire.AreaKeys, wire.AreaDeposits:
+		return !v.Unused.Validators
+	case wire.AreaClouds:
+		return !v.Unused.Clouds
+	default:
+		return true
+	}
 }
 
 // HasClouds reports whether logical clouds are turned on.
@@ -68,7 +81,6 @@ type visit struct {
 // document is the data of a whole HTML page: a view with the navigation around it.
 type document struct {
 	Visit   *visit
-	Views   []view
 	Session wire.Session
 	Done    string
 	Main    template.HTML
@@ -78,10 +90,10 @@ type document struct {
 const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
-	views := s.views()
-	served := slices.Concat(views, objectViews)
+	served := slices.Concat(allViews, objectViews)
 	i := slices.IndexFunc(served, func(v view) bool { return v.Name == name })
-	if i < 0 {
+	turnedOff := name == "clouds" && !s.HasClouds()
+	if i < 0 || turnedOff {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such view")
 	}
 	for name := range c.Query {
@@ -105,7 +117,7 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 		return httpserver.Answer{}, err
 	}
 	return sendPage(c, http.StatusOK, "document", document{
-		Visit: v, Views: views, Session: c.Session(), Done: action.Done(c.Query.Get("done")),
+		Visit: v, Session: c.Session(), Done: action.Done(c.Query.Get("done")),
 		Main: template.HTML(main), //nolint:gosec // the output of a template
 	})
 }
@@ -114,7 +126,9 @@ func (s *Service) newVisit(c *httpserver.Call) *visit {
 	v := &visit{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
 	if !v.SignedIn() { // --assignments-public makes only the assignments public, not the other figures.
 		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"], "shared": v.Keys.Counts["shared"]}}
-		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
+		v.Overview = wire.Overview{
+			At: v.At, Network: v.Network, Unused: v.Unused, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader},
+		}
 	}
 	v.AgeMs = c.AgeMs
 	return v
@@ -163,14 +177,25 @@ func (v *visit) HasBeaconNode() bool {
 // KeysInUse counts the keys that are assigned to a pod or shared.
 func (v *visit) KeysInUse() int64 { return v.Keys.Counts["held"] + v.Keys.Counts["shared"] }
 
-// IsEmpty reports whether the cluster has neither keys nor logical clouds yet.
+// IdleKeys counts the keys that no pod uses, such as "2 free". It omits the states without a key.
+func (v *visit) IdleKeys() (counts []string) {
+	for _, state := range keyStates {
+		inUse := state.inAPI == wire.KeyStateHeld || state.inAPI == wire.KeyStateShared
+		if n := v.Keys.Counts[string(state.inAPI)]; n > 0 && !inUse {
+			counts = append(counts, number(n)+" "+state.filter)
+		}
+	}
+	return counts
+}
+
+// IsEmpty reports whether a cluster that is meant for validators has neither keys nor logical clouds yet.
 func (v *visit) IsEmpty() bool {
 	for _, n := range v.Keys.Counts {
 		if n > 0 {
 			return false
 		}
 	}
-	return !v.Limited() && v.Clouds.Kubeconfigs == 0 && v.Keys.WaitingPods == 0
+	return !v.Unused.Validators && !v.Limited() && v.Clouds.Kubeconfigs == 0 && v.Keys.WaitingPods == 0
 }
 
 // staleAfter is how long a node may be out of contact with the leader before the page marks its data as stale. A change of
@@ -179,6 +204,16 @@ const staleAfter = 5 * time.Second
 
 // Stale reports whether the node has lost contact with the leader.
 func (v *visit) Stale() bool { return v.AgeMs < 0 || v.AgeMs > staleAfter.Milliseconds() }
+
+func (v *visit) LastContact() time.Time { return v.At.Add(-time.Duration(v.AgeMs) * time.Millisecond) }
+
+// Alarm returns the headline that every view has while the cluster cannot work, or while this node is cut off from it.
+func (v *visit) Alarm() string {
+	if v.Outage == "" && v.Stale() {
+		return "This node has no contact with a leader"
+	}
+	return v.Outage
+}
 
 // Link returns the address of this view with some query parameters replaced. The arguments alternate between names and
 // values.

@@ -21,6 +21,7 @@ type Request struct {
 	// Object names the pod, key, account or logical cloud that the dialog is about.
 	Object  string
 	Cluster wire.ClusterFigures
+	Unused  wire.Unused
 	// ReleaseIsProof means that released keys are assigned again without further proof of termination.
 	ReleaseIsProof bool
 }

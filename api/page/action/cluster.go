@@ -19,6 +19,9 @@ func transfer(r Request) (*Dialog, error) {
 			return r.Invoke(http.MethodPost, "/v1/cluster/transfer", wire.Transfer{To: form.Get("choice")}, nil)
 		},
 	}
+	if r.Unused.Validators {
+		d.Text = "Changes pause briefly."
+	}
 	var others []Choice
 	for _, m := range r.Cluster.Members {
 		switch {
@@ -50,10 +53,13 @@ func restore(r Request) (*Dialog, error) {
 				"choose one with the commands that keysteward restore status prints", pool.GetName())
 		}
 	}
-	return &Dialog{
-		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10),
-		Text: "The cluster does not know what happened after the backup. Once you confirm, it assigns keys, " +
-			"signs duties and changes logical clouds again. " + payments,
+	resumed := "it assigns keys, signs duties and changes logical clouds again. "
+	if r.Unused.Clouds {
+		resumed = "it assigns keys and signs duties again. "
+	}
+	const unknown = "The cluster does not know what happened after the backup. Once you confirm, "
+	d := &Dialog{
+		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10), Text: unknown + resumed + payments,
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
 			Text: "You confirm that this cluster's keystores are in use only in the pods that Assignments lists for them. " +
@@ -62,5 +68,12 @@ func restore(r Request) (*Dialog, error) {
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", word, nil)
 		},
-	}, nil
+	}
+	if r.Unused.Validators {
+		d.Text = unknown + "it acts on the restored state."
+		d.Danger.Title = "Two clusters with the same data undo each other's changes"
+		d.Danger.Text = "You confirm that the lost cluster is stopped permanently."
+		d.Danger.Name = "cluster stopped"
+	}
+	return d, nil
 }

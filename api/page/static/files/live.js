@@ -1,9 +1,10 @@
-// Follows /v1/events, fetches the view again when it has changed, and shows the age of old data.
+// Follows /v1/events, fetches the view again when it has changed, and says when this node no longer answers.
 "use strict";
 
 const minimumPause = 1000; // between two refreshes, in milliseconds
 const maximumPause = 10000; // signatures, balances and lag change without an event
 const staleAfter = 5000;
+const answerTime = 2000; // how long a refresh may take before its node counts as silent
 
 const view = () => find("#main").dataset;
 const signedIn = "event" in view();
@@ -12,6 +13,8 @@ let connectedAt = 0; // all times are from this browser's clock
 let refreshedAt = Date.now() - minimumPause;
 let heardAt, currentAt; // the node's last answer, and its last contact with a leader
 let failedAt = 0; // the first of the refreshes that failed in a row
+let askedAt = 0; // the first refresh since the last one that succeeded
+let refusal; // why the node refused the last refresh
 let started = 0, finished = 0;
 let requested = false;
 
@@ -25,14 +28,18 @@ async function refresh() {
   clearTimeout(timer);
   timer = undefined;
   refreshedAt = Date.now();
+  askedAt ||= refreshedAt;
   const number = ++started;
   const address = location.href;
-  const next = await load(address, { "X-Keysteward-Refresh": "1" }).then((page) => page.querySelector("#main"), () => null);
+  const page = await load(address, { "X-Keysteward-Refresh": "1" }).catch(() => null);
+  const next = page?.querySelector("#main");
+  if (next) askedAt = 0;
   if (number < finished || address !== location.href) return;
   finished = number;
   failedAt = next ? 0 : failedAt || Date.now();
-  if (!next) return;
-  if (signedIn !== "event" in next.dataset) return location.reload();
+  refusal = page?.querySelector(".dialog [role=alert]")?.textContent;
+  if (!next) return showAge();
+  if (signedIn !== "event" in next.dataset || view().views !== next.dataset.views) return location.reload();
   const electing = view().leader && !next.dataset.leader && next.dataset.age >= 0 && next.dataset.age < staleAfter;
   if (electing && !requested) return refreshSoon();
   render(next, requested);
@@ -85,11 +92,31 @@ function showAge() {
   const stale = age > limit;
   const old = currentAt ? `${duration(age)} old` : "Age unknown";
   Object.assign(find("#live"), { className: stale ? "s warn" : "s", textContent: stale || !signedIn ? old : "Live" });
-  find("#stale").hidden = !stale;
-  find("#why").textContent = failedAt || Date.now() - heardAt > limit - 1000
-    ? "This node does not answer. The page keeps trying."
-    : "This node has no contact with a leader. Changes are disabled.";
   for (const link of document.querySelectorAll("[data-dialog]")) link.ariaDisabled = stale ? "true" : null;
+
+  // Old data alone proves nothing about the node: the tab may have slept. The node must also have left a request unanswered.
+  const unanswered = failedAt || (askedAt && Date.now() - askedAt > answerTime);
+  showSilence(Boolean(unanswered) && Date.now() - Math.min(heardAt, failedAt || Infinity) > limit);
+  const shownAsStale = view().age < 0 || view().age > staleAfter;
+  if (stale !== shownAsStale && !askedAt && !document.hidden) refreshSoon();
+}
+
+// showSilence replaces the headline and dims the view, because nothing in it is known to be true any more.
+function showSilence(silent) {
+  const banner = find("#silent");
+  banner.hidden = !silent;
+  document.body.classList.toggle("silent", silent);
+  const headline = refusal ? "This page is out of date" : "This node does not answer";
+  const shown = banner.querySelector("h1");
+  if (!silent || shown?.textContent !== headline) shown?.remove();
+  if (silent && !shown?.isConnected) {
+    banner.prepend(Object.assign(document.createElement("h1"), { textContent: headline }));
+    find("#announce").textContent = headline;
+  }
+  if (!silent && shown) find("#announce").textContent = "";
+  banner.querySelector("p").textContent = refusal ?? "The cluster may still work, but all below is old. The page keeps trying.";
+  for (const link of banner.querySelectorAll("a")) link.search = location.search;
+  showTitle();
 }
 
 setInterval(() => {

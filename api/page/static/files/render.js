@@ -78,9 +78,16 @@ function render(next, requested) {
   document.dispatchEvent(new Event("rendered"));
 }
 
-document.addEventListener("rendered", () => {
+function showTitle() {
   const count = Number(find("#main").dataset.attention);
-  document.title = count ? `(${count}) ${title}` : title;
+  const outage = find(".outage h1")?.textContent;
+  const next = outage ? `${outage} · ${title}` : count ? `(${count}) ${title}` : title;
+  if (document.title !== next) document.title = next;
+}
+
+document.addEventListener("rendered", () => {
+  showTitle();
+  const count = Number(find("#main").dataset.attention);
   const badge = find("#attention");
   if ((parseInt(badge.textContent) || 0) === count) return; // screen readers announce every change
   const words = Object.assign(document.createElement("span"), { className: "sr", textContent: count ? " to check" : "Nothing to check" });
