@@ -77,6 +77,7 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		w.needs("block-lost")
 		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`, w.pageText("/ui/pools", bearing(w.tokens[access.RoleOperator])))
 		w.change(func(c *api.Config) { c.HTTP.Shares = w.shares })
+		require.Regexp(w, `(?s)loses blocks.*Results.*Sole keys.*Faults .*; it goes last`, w.pageWords("/ui/pod?open=ns/first"))
 		metrics := w.get("/metrics").Body.String()
 		require.Contains(w, metrics, `pool_pod_fault{fault="lost-block",pod_name="first",pod_namespace="ns",pool="main"} 1`)
 		require.Contains(w, metrics, `pool_pod_results_total{pod_name="second",pod_namespace="ns",pool="main",result="block-landed"} 8`)

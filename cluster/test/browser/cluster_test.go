@@ -169,20 +169,29 @@ func TestLeaderIsKilled(t *testing.T) {
 	require.NotContains(t, b.text(), "All is well")
 	b.check("killed-overview")
 
+	all := b.allViews()
 	require.NoError(t, syscall.Kill(third.PID, syscall.SIGSTOP))
 	defer syscall.Kill(third.PID, syscall.SIGCONT) //nolint:errcheck // only needed after a failure
-	b.sees("Old data", "no contact with a leader")
-	b.checkViews("no-leader", map[string][]string{"overview": {"No leader"}, "assignments": {"validator-0"}, "cluster": {"No leader"}})
-	b.open("/assignments?q=validator-0")
+	for name, path := range all {
+		b.open(path)
+		b.hasHeadline("No majority: nothing is signed or allocated")
+		require.NotRegexp(t, "things? needs? attention", b.text())
+		b.checkWideAndNarrow("no-majority-" + name)
+	}
+	b.open(all["pod"])
 	b.await(`document.querySelector("[data-dialog]").ariaDisabled`)
 	require.NoError(t, syscall.Kill(third.PID, syscall.SIGCONT))
-	b.await(`!document.querySelector("[data-dialog]").ariaDisabled && document.querySelector("#stale").hidden`)
+	b.hasHeadline("Pod default/")
+	b.await(`!document.querySelector("[data-dialog]").ariaDisabled`)
 
 	b.offline.Store(true)
-	require.NoError(t, syscall.Kill(serving.PID, syscall.SIGKILL))
-	b.sees("This node does not answer", " s old", "validator-0")
+	require.NoError(t, syscall.Kill(serving.PID, syscall.SIGSTOP))
+	defer syscall.Kill(serving.PID, syscall.SIGCONT) //nolint:errcheck // the launcher can then stop it
+	b.hasHeadline("This node does not answer")
+	b.sees(" s old", "Pod default/")
+	b.checkWideAndNarrow("hung-pod")
 	b.click(fmt.Sprint("n", (first+2)%3+1))
-	b.await(fmt.Sprintf(`location.origin === %q && document.querySelector(".menu")`, third.API))
+	b.await(fmt.Sprintf(`location.href === %q && document.querySelector(".menu")`, third.API+all["pod"]))
 }
 
 func TestViewsWithSharedPool(t *testing.T) {

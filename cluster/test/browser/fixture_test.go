@@ -15,6 +15,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,7 +38,10 @@ import (
 type fixture struct {
 	*apitest.State
 
-	url string
+	url    string
+	server *httptest.Server
+	// dead makes the node drop every request.
+	dead atomic.Bool
 }
 
 func (f *fixture) Leads() bool                       { return true }
@@ -74,18 +78,23 @@ func newFixture(t *testing.T, change ...func(*api.Config)) *fixture {
 	}
 	s, err := api.New(cfg)
 	require.NoError(t, err)
-	server := httptest.NewServer(s.Handler())
-	t.Cleanup(func() { s.Stop(); server.Close() })
-	f.url = server.URL
+	handler := s.Handler()
+	f.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if f.dead.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	t.Cleanup(func() { s.Stop(); f.server.Close() })
+	f.url = f.server.URL
 	return f
 }
 
-func (f *fixture) token(role string) string {
+func (f *fixture) token(role string, namespaces ...string) string {
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
-	f.Must(&fsmpb.Command{
-		Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: &fsmpb.Token{Name: "the-" + role, Role: role, Sha256: hash[:]}}},
-	})
+	stored := &fsmpb.Token{Name: "the-" + role, Role: role, Namespaces: namespaces, Sha256: hash[:]}
+	f.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: stored}}})
 	return token
 }
 

@@ -40,8 +40,8 @@ func TestKeyShowsThreePodsAcrossAKilledLeader(t *testing.T) {
 	b := newTab(t, c.Nodes[(leader+1)%3].API)
 	b.signIn(c.token)
 	b.open("/assignments?by=key&q=second")
-	b.click("History")
-	b.sees("The history of key", "default/first", "default/second")
+	b.click(second.Keys[0][:8])
+	b.sees("Timeline", "default/first", "default/second")
 
 	require.NoError(t, syscall.Kill(c.Nodes[leader].PID, syscall.SIGKILL))
 	c.leader(t, leader)

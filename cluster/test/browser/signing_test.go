@@ -67,7 +67,8 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.open("/ui/cluster")
 	b.await(`document.querySelector("#commits canvas")`)
 
-	b.open("/assignments?open=core/remote-0")
+	b.open("/ui/overview")
+	b.click("Show pod")
 	b.sees("Misses duties", "0 of 4 attestations")
 	b.check("duties-missed-pod")
 	b.click("Pause signing")
@@ -76,6 +77,7 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.press("client upgrade\r")
 	b.sees("The remote signer was paused", "Signing is paused: pod core/remote-0")
 	require.Equal(t, "client upgrade", f.View().Pause(fsm.PodTarget(pod)).GetReason())
+	b.click("Overview")
 	b.click("Pause all signing")
 	b.sees("cannot stop 4 keys in keystores")
 	b.check("pause-dialog")

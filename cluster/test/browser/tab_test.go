@@ -5,6 +5,7 @@ package browser
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -118,8 +119,13 @@ func (b *tab) sees(texts ...string) {
 // click clicks with the mouse on the first control whose text begins like this.
 func (b *tab) click(text string) {
 	b.Helper()
-	control := fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, label, summary")]
-		.find(e => e.checkVisibility() && !e.ariaDisabled && e.innerText.startsWith(%q))`, text)
+	b.clickOn(fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, label, summary")]
+		.find(e => e.checkVisibility() && !e.ariaDisabled && e.innerText.startsWith(%q))`, text))
+}
+
+// clickOn clicks with the mouse on the element that an expression returns.
+func (b *tab) clickOn(control string) {
+	b.Helper()
 	b.await(control)
 	at, err := Evaluate[[]float64](b.ctx,
 		`(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; return [r.x + r.width/2, r.y + r.height/2] })(`+control+
@@ -149,13 +155,40 @@ func (b *tab) check(name string) {
 	}
 }
 
+// allViews adds the pages of a key and of a pod to the views, if the cluster has any.
+func (b *tab) allViews() map[string]string {
+	b.Helper()
+	all := maps.Clone(views)
+	b.open("/assignments?by=key")
+	for _, name := range []string{"key", "pod"} {
+		if path := b.value(`document.querySelector('#keys a[href^="/ui/` + name + `?"]')?.getAttribute("href") ?? ""`); path != "" {
+			all[name] = path
+		}
+	}
+	return all
+}
+
 // checkViews opens every view, with the texts that it must show.
 func (b *tab) checkViews(situation string, texts map[string][]string) {
 	b.Helper()
-	for name, path := range views {
+	for name, path := range b.allViews() {
 		b.open(path)
 		b.await(`document.querySelector("#main")`)
 		b.sees(texts[name]...)
 		b.check(situation + "-" + name)
 	}
+}
+
+// hasHeadline waits until the first visible headline begins with the text.
+func (b *tab) hasHeadline(text string) {
+	b.Helper()
+	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`, text))
+}
+
+func (b *tab) checkWideAndNarrow(name string) {
+	b.Helper()
+	b.screen(375, "dark")
+	b.check(name + "-phone")
+	b.screen(1440, "light")
+	b.check(name)
 }

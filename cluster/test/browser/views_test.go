@@ -44,6 +44,7 @@ func TestViews(t *testing.T) {
 		"assignments": {"4 active", "128.00", "Quarantined", markup},
 		"deposits":    {"Daily limit", "Not in a block yet", "Not finalized yet", "3.40"},
 		"clouds":      {"Waits for certificate", "Denied", "Expires", "Kubeconfig", markup},
+		"key":         {"Seed index", "Timeline"},
 		"cluster":     {"ks-0 leads"},
 		"activity":    {"retail/cache", "the-admin"},
 	})
@@ -66,6 +67,8 @@ func TestViews(t *testing.T) {
 	b.checkViews("viewer-phone-dark", nil)
 	b.open("/assignments?open=staging/teku-0")
 	b.sees("Quarantined until", markup)
+	b.click("teku-0")
+	b.sees("Pod staging/teku-0", "Quarantined until", markup)
 	require.NotRegexp(t, "Release keys…|Retire…", b.text())
 	b.check("viewer-phone-dark-pod")
 }
@@ -88,7 +91,7 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 		`document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]') && document.activeElement.value === "1200005"`)
 	require.NotContains(t, b.text(), "lighthouse-0")
 	b.await(`(new MutationObserver(() => window.copied = true).observe(document.querySelector("#announce"), {childList: true}), true)`)
-	b.click(fmt.Sprintf("0x%x", pubkey(5)[:3]))
+	b.clickOn(`document.querySelector("#pods .pubkey .copy")`)
 	b.await("window.copied")
 	b.press("/" + kb.Backspace)
 	b.must(chromedp.Call(b.ctx, input.DispatchKeyEvent,
@@ -96,6 +99,7 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	b.await(fmt.Sprintf(`document.querySelector(".push").search.includes("0x%x")`, pubkey(5)))
 	b.check("dark-search")
 
+	b.click("lighthouse-1")
 	b.click("Release keys")
 	b.sees("Quarantine 4 keys")
 	b.press(kb.ArrowDown + "\tlighthouse")
@@ -103,7 +107,7 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	b.await(`!document.querySelector("dialog form").checkValidity()`)
 	b.check("dark-release")
 	b.press("-1\r")
-	b.sees("The keys were released")
+	b.sees("The keys were released", "It has no keys")
 	require.Equal(t, "partner", f.View().Key(pubkey(4)).GetHolder().GetNamespace(), "a waiting pod has the key")
 }
 
@@ -115,7 +119,7 @@ func TestRowsStayWhileTheyAreRead(t *testing.T) {
 	b.sees("Download CSV")
 	f.request("core", "lighthouse-10", 1)
 	b.await(`document.getElementById("pod-core/lighthouse-3").nextElementSibling.id === "pod-core/lighthouse-10"`)
-	b.click("lighthouse-0")
+	b.clickOn(`document.querySelector("[aria-label='Keys of lighthouse-0']")`)
 	b.sees("has the keys as files")
 	f.request("core", "also-new", 1)
 	f.observe("core", "lighthouse-0", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_GONE, Code: "force-deleted", Detail: markup})
@@ -133,6 +137,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	b.click("Assignments")
 	b.sees("Download CSV", " UTC")
 	b.click("lighthouse-0")
+	b.click(fmt.Sprintf("0x%x", pubkey(0)[:3]))
 	b.click("Retire")
 	b.click("Reason")
 	b.press(fmt.Sprintf("exited\t0x%x\r", pubkey(0)[:4]))
