@@ -51,6 +51,9 @@ var proofPhrases = map[string]string{
 // keys, which would show a caller with limits how many keys others have.
 func searchedDetail(a *fsmpb.Audit) string {
 	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
+	if a.GetAction() == "keys.generate" || a.GetAction() == "keys.offer" { // A validator has an index too.
+		return strings.Replace(detail, " from index ", " from seed index ", 1)
+	}
 	if !strings.HasSuffix(a.GetAction(), ".proof") {
 		return detail
 	}

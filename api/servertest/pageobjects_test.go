@@ -42,7 +42,7 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	h.activate(key, 4711)
 	admin := bearing(h.tokens[access.RoleAdmin])
 	require.Regexp(t, "(?s)Retire….*Holder default/present Seed index 0 m/12381/3600/0/0/0 Fencing token .*Remote signing Refused.*"+
-		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*Keys generated",
+		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0",
 		h.pageWords("/ui/key?open="+key, admin))
 	require.Contains(t, h.pageText("/ui/key?open="+key, admin), `href="/ui/pod?open=default/former"`)
 	require.Contains(t, h.pageWords("/ui/pod?open=default/former"), "It has no keys and no pending request")
