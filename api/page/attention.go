@@ -51,7 +51,7 @@ func (v *visit) needsOf(objects []string, pauses []*fsmpb.PauseTarget) (rows att
 	for _, item := range v.cfg.Overview.AttentionOf(v.call.Caller, objects...).Items {
 		isCloud := item.Area == wire.AreaClouds
 		isPoolNamedAll := item.Object == fsm.TargetName(fsm.AllTarget()) && attention.Of(item) != attention.SigningPaused
-		if isCloud || isPoolNamedAll {
+		if item.Object == "" || isCloud || isPoolNamedAll {
 			continue
 		}
 		row := v.attentionRowOf(item)
