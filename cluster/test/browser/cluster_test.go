@@ -176,7 +176,7 @@ func TestLeaderIsKilled(t *testing.T) {
 		b.open(path)
 		b.hasHeadline("No majority: nothing is signed or allocated")
 		require.NotRegexp(t, "things? needs? attention", b.text())
-		b.checkWideAndNarrow("no-majority-" + name)
+		b.checkOutage("no-majority", name)
 	}
 	b.open(all["pod"])
 	b.await(`document.querySelector("[data-dialog]").ariaDisabled`)
@@ -189,7 +189,7 @@ func TestLeaderIsKilled(t *testing.T) {
 	defer syscall.Kill(serving.PID, syscall.SIGCONT) //nolint:errcheck // the launcher can then stop it
 	b.hasHeadline("This node does not answer")
 	b.sees(" s old", "Pod default/")
-	b.checkWideAndNarrow("hung-pod")
+	b.checkOutage("hung", "pod")
 	b.click(fmt.Sprint("n", (first+2)%3+1))
 	b.await(fmt.Sprintf(`location.href === %q && document.querySelector(".menu")`, third.API+all["pod"]))
 }

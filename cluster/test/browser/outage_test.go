@@ -36,7 +36,7 @@ func TestHeadlinesOfAHealthyClusterAndOfADeadNode(t *testing.T) {
 		b.hasHeadline("This node does not answer")
 		require.NotRegexp(t, "All is well|ks-0 leads|can lose", b.text(), name)
 		b.await(`getComputedStyle(find("#main")).opacity < 1 && document.title.startsWith("This node does not answer")`)
-		b.checkWideAndNarrow("dead-" + name)
+		b.checkOutage("dead", name)
 
 		f.dead.Store(false)
 		b.value(skipAMinute)

@@ -139,17 +139,25 @@ func (b *tab) press(keys string) {
 	b.must(Run(b.ctx, chromedp.KeyEvent(keys)))
 }
 
-// check saves a screenshot, and checks the width of the page and all default rules of axe-core.
-func (b *tab) check(name string) {
+// look saves a screenshot, and checks the width of the page.
+func (b *tab) look(name string) {
 	b.Helper()
 	picture, err := Run(b.ctx, chromedp.FullScreenshot(100))
 	require.NoError(b, err)
 	require.NoError(b, os.WriteFile(filepath.Join(screenshots, name+".png"), picture, 0o644))
+	if b.value(`String(document.documentElement.scrollWidth > innerWidth)`) != "false" {
+		b.Errorf("%s: wider than the window", name)
+	}
+}
+
+// check is [tab.look] with all default rules of axe-core, which take much longer.
+func (b *tab) check(name string) {
+	b.Helper()
+	b.look(name)
 	axe, err := os.ReadFile(filepath.Join(programs.Path(b, "axe"), "node_modules/axe-core/axe.min.js"))
 	require.NoError(b, err)
 	violations := b.value(string(axe) + `;axe.run({preload: false, resultTypes: ["violations"]}).then(r =>
-		r.violations.map(v => v.id + ": " + v.nodes[0].html + " " + v.nodes[0].failureSummary).join("\n") +
-		(document.documentElement.scrollWidth > innerWidth ? "wider than the window" : ""))`)
+		r.violations.map(v => v.id + ": " + v.nodes[0].html + " " + v.nodes[0].failureSummary).join("\n"))`)
 	if violations != "" {
 		b.Errorf("%s: %s", name, violations)
 	}
@@ -185,10 +193,15 @@ func (b *tab) hasHeadline(text string) {
 	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`, text))
 }
 
-func (b *tab) checkWideAndNarrow(name string) {
+// checkOutage looks at a view wide and narrow. An outage looks alike in all views, so axe-core checks only the overview.
+func (b *tab) checkOutage(situation, view string) {
 	b.Helper()
+	check := b.look
+	if view == "overview" {
+		check = b.check
+	}
 	b.screen(375, "dark")
-	b.check(name + "-phone")
+	check(situation + "-" + view + "-phone")
 	b.screen(1440, "light")
-	b.check(name)
+	check(situation + "-" + view)
 }
