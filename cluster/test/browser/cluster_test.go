@@ -191,7 +191,7 @@ func TestLeaderIsKilled(t *testing.T) {
 	b.sees(" s old", "Pod default/")
 	b.checkOutage("hung", "pod")
 	b.click(fmt.Sprint("n", (first+2)%3+1))
-	b.await(fmt.Sprintf(`location.href === %q && document.querySelector(".menu")`, third.API+all["pod"]))
+	b.await(fmt.Sprintf(`decodeURIComponent(location.href) === %q && document.querySelector(".menu")`, third.API+all["pod"]))
 }
 
 func TestViewsWithSharedPool(t *testing.T) {
