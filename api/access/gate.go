@@ -100,7 +100,7 @@ type Gate struct {
 
 	uses *useTable // uses records when credentials were used, so that only those in use get expiry warnings.
 
-	lastWithoutAddress atomic.Int64 // lastWithoutAddress is in milliseconds since 1970.
+	addresses addressTable
 }
 
 // NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.

@@ -25,8 +25,10 @@ type User struct {
 	SignedIn int64 `json:"at,omitempty"`
 	// ResumeStamp is the value of [fsm.View.ResumeStamp] when she signed in.
 	ResumeStamp int64 `json:"resumed,omitempty"`
-	// Incomplete means that the provider has failed to give a claim by which clouds name people.
+	// Incomplete means that the provider has left out a claim by which clouds name people, or has failed to give it.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// AddressUnknown means that she has no address because UserInfo has failed. She could not have signed in if any were suspended.
+	AddressUnknown bool `json:"addressUnknown,omitempty"`
 	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
 	WantedCloud string `json:"-"`
 }

@@ -159,16 +159,11 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 		return Caller{}, g.Deny(remote, "ended-session", challenge(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
-		if u.LacksAddress() {
-			g.lastWithoutAddress.Store(failpoint.Now().UnixMilli())
-		}
+		g.addresses.note(u, failpoint.Now())
 		return caller, nil
 	}
 	return Caller{}, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+u.name()))
 }
-
-// LastWithoutAddress returns when this node last served a person whom no suspension by address can match, or the zero time.
-func (g *Gate) LastWithoutAddress() time.Time { return timeOf(g.lastWithoutAddress.Load()) }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even
 // to requests that another site triggers. They never add a bearer token, so requests with one need no check.

@@ -23,6 +23,8 @@ type Uses struct {
 	Tokens       []TokenUse          `json:"tokens,omitempty"`
 	Certificates []CertificateUse    `json:"certificates,omitempty"`
 	Callers      []CallerCertificate `json:"callers,omitempty"`
+	// Addresses is about the sessions of people.
+	Addresses Addresses `json:"addresses,omitzero"`
 }
 
 // TokenUse says when an access token was last sent to any member, whether it was accepted or had expired.
@@ -110,7 +112,7 @@ func (u *useTable) noteCertificate(c *x509.Certificate, caller Caller, rule Rule
 // other members. As a side effect, Uses deletes the usage records that can no longer lead to a warning.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
-	var uses Uses
+	uses := Uses{Addresses: g.Addresses()}
 	for t := range g.accessTokens(view) {
 		if use, used := obsolete[t.caller.Credential]; used && t.useMatters(now) && t.isNeeded(use, later(now, t.notice())) {
 			uses.Tokens = append(uses.Tokens, use)
@@ -138,8 +140,9 @@ func (u *useTable) forget(obsolete map[string]TokenUse, now time.Time) []Certifi
 	return slices.Collect(maps.Values(u.certificates))
 }
 
-// LearnUses adds the uses of tokens and of callers' certificates that another member has reported.
+// LearnUses adds the uses of tokens, sessions and callers' certificates that another member has reported.
 func (g *Gate) LearnUses(uses Uses) {
+	g.addresses.add(uses.Addresses)
 	for _, c := range uses.Callers {
 		g.uses.callers.add(c)
 	}

@@ -33,6 +33,9 @@ type suspender struct {
 }
 
 func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer, error) {
+	if err := s.refuseLockout(c, p); err != nil {
+		return httpserver.Answer{}, err
+	}
 	r := &suspender{call: c, person: p, holders: make(map[controller.Person]bool)}
 	if err := r.store(recordedSubjects(c.Node().View(), p.Email)); err != nil {
 		return httpserver.Answer{}, err
@@ -129,8 +132,7 @@ func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []strin
 
 func (r *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
 	for holder := range r.holders {
-		lacksAddress := holder.Email == "" || sameAddress(holder.Email, holder.Subject)
-		if lacksAddress && !v.IsSuspended("", holder.Subject) {
+		if !hasAddress(holder) && !v.IsSuspended("", holder.Subject) {
 			return true
 		}
 	}

@@ -71,6 +71,9 @@ func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
 // LastWithoutAddress is [access.Gate.LastWithoutAddress].
 func (c *Call) LastWithoutAddress() time.Time { return c.server.gate.LastWithoutAddress() }
 
+// Addresses is [access.Gate.Addresses].
+func (c *Call) Addresses() access.Addresses { return c.server.gate.Addresses() }
+
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 
 // sessionUse says whether a browser session may use a route. A route that does not say it denies sessions.

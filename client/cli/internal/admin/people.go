@@ -62,6 +62,9 @@ service accounts are deleted in all Kubernetes clusters. A restore keeps the sus
 The subjects that have used her address lose their logical clouds too, under any address. They
 keep their roles, so also suspend the --subject of a viewer, operator or admin.
 
+If the OIDC provider gives no addresses, a new address is refused, because that could keep
+everybody from signing in. Give her --subject instead.
+
 The command fails if some cluster has not confirmed the deletion, or if it has evidence that she
 can still get in. The suspension is stored even then. Repeat the command to check again.
 

@@ -1,0 +1,89 @@
+package clouds
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	controller "github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// While any address is suspended, a person cannot sign in if UserInfo fails to give hers (package signin). With a provider that
+// never gives addresses, such a suspension bars everybody. But a suspension is urgent, so any sign of an address lets it through.
+
+// holdersTimeout limits the wait for the clusters, because it delays the suspension.
+const holdersTimeout = 3 * time.Second
+
+// refuseLockout refuses a new suspension of an address that would bar the other people.
+func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
+	view := c.Node().View()
+	_, invalid := checkPerson(p.Email, p.Subject)
+	if p.Email == "" || invalid != "" || view.SuspensionNames(p.Email, "") || !s.givesNoAddresses(c, view) {
+		return nil
+	}
+	return problem.New(problem.WrongState, "%s is not suspended, because the identity provider gives no addresses: "+
+		"that would bar everybody from signing in whenever its UserInfo fails. Suspend her subject instead, "+
+		"with keysteward people suspend --subject SUBJECT. The provider knows it, and keysteward audit list shows it as the caller",
+		problem.Quote(p.Email))
+}
+
+func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
+	isRecent := func(t time.Time) bool { return failpoint.Now().Sub(t) < addressMemory }
+	seen := c.Addresses()
+	hasPeople, hasAddresses := recordedPeople(view)
+	switch {
+	case isRecent(seen.Given) || hasAddresses:
+		return false
+	case isRecent(seen.Lacking):
+		return isRecent(seen.Unknown)
+	}
+	// No member has served a person since they all started. Audit records lack unverified addresses, but service accounts have them.
+	return hasPeople && s.holdersLackAddresses(c.Context(), view)
+}
+
+// recordedPeople reports whether recent audit records have people as callers, and whether some of those have an address.
+func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
+	for a := range v.Audit(0) {
+		subject := access.SubjectOf(a.GetCaller())
+		if subject == "" || ageOf(a) >= addressMemory {
+			continue
+		}
+		if name := a.GetCaller().GetName(); name != subject && strings.Contains(name, "@") {
+			return true, true
+		}
+		hasPeople = true
+	}
+	return hasPeople, false
+}
+
+// holdersLackAddresses reports whether people have service accounts, and none of those has an address.
+func (s *Service) holdersLackAddresses(ctx context.Context, view *fsm.View) bool {
+	people, knowsPeople := s.clusters.(peopleClusters)
+	if !knowsPeople {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var all []controller.Person
+	people.SweepSuspendedAfter(ctx, view, func(holders []controller.Person) error {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, holders...)
+		return nil
+	})
+	return len(all) > 0 && !slices.ContainsFunc(all, hasAddress)
+}
+
+// hasAddress does not count an address that was only taken from the subject.
+func hasAddress(holder controller.Person) bool {
+	return holder.Email != "" && !sameAddress(holder.Email, holder.Subject)
+}
