@@ -85,6 +85,8 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	}
 	cfg.Overview.Pools = validators.Pools
 	cfg.Overview.Gate = gate
+	sessions := signin.New(cfg.OIDC, gate.Cookies())
+	cfg.Overview.SignIn = sessions
 	cfg.Overview.WithoutClouds = cfg.WithoutClouds
 	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
@@ -106,7 +108,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
 		TokenHint: cfg.TokenHint,
 	})
-	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
+	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), sessions.Routes())
 	cloudService := clouds.New(cfg.Clouds, cfg.Clusters)
 	own = append(own, cloudService.SuspensionRoutes()...)
 	cloudRoutes := cloudService.Routes()

@@ -70,7 +70,8 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 // teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose existence she must not learn.
 func teamHint(person *access.User, project, cloud string) string {
 	if person.Incomplete {
-		return "the identity provider failed to give your groups or your address: sign in again with keysteward login"
+		return "the identity provider did not give your groups or your address: sign in again with keysteward login, " +
+			"and if that does not help, tell an operator"
 	}
 	if person.OmittedGroups == 0 {
 		return "if you have just joined its team, sign in again with keysteward login"

@@ -122,9 +122,9 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	fails(o.visit(known, "/", "nonce=", "nonce=x"), "oidc-failed", "wrong nonce")
 	fails(o.visit(known, "/", "code_challenge=", "code_challenge=x"), "oidc-failed", "invalid_grant")
 	o.provider.FastForward(-time.Hour)
-	fails(o.visit(known, "/"), "oidc-failed", "token is expired")
+	fails(o.visit(known, "/"), "oidc-unavailable", "token is expired")
 	o.cfg.OIDC.ClientSecret = func() string { return "mistyped-secret" }
-	fails(o.visit(known, "/"), "oidc-failed", "invalid_client (Invalid client secret: [redacted])")
+	fails(o.visit(known, "/"), "oidc-unavailable", "invalid_client (Invalid client secret: [redacted])")
 	require.NotContains(t, o.log.String(), "mistyped-secret")
 	o.change(func(c *api.Config) { c.OIDC.Issuer += "/other" })
 	fails(o.do("", http.MethodGet, "/v1/session/oidc", ""), "oidc-unavailable", "discover --oidc-issuer")
@@ -185,7 +185,7 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		{verified, sub + `,` + kim}:                  "--oidc-email-domains",
 		{kim + `,"email_verified":false`, sub}:       `"email_verified" is not true`,
 		{`"groups":[]`, sub + `,"groups":"staking"`}: "has no role",
-		{``, `"sub":"s-1",` + kim + `,` + verified}:  "did not confirm your identity",
+		{``, `"sub":"s-1",` + kim + `,` + verified}:  "not in your account",
 	} {
 		require.Contains(t, html.UnescapeString(o.form(o.visitAs(user, "/"))), want, user)
 	}
@@ -254,6 +254,7 @@ func TestFailedUserInfoIsNoEmptyAnswer(t *testing.T) {
 		return read[wire.OwnClouds](t, o.get("/v1/session/clouds", cookiesOf(o.visitAs(user, "/"))))
 	}
 	require.False(t, cloudsOf(withoutAddress).Incomplete, "no cloud names an address")
+	cloudsOf(withoutGroups) // Without any sign of an address, the suspension would be refused.
 	o.suspend(`{"email":"bob@example.org"}`)
 	require.Contains(t, o.form(o.visitAs(withoutAddress, "/")), "cannot be compared with the suspended")
 	own := cloudsOf(withoutGroups)

@@ -13,11 +13,11 @@ func (o OIDC) PageURL() string { return strings.TrimSuffix(o.RedirectURL, Callba
 
 // describeSignIn tells the command line where a browser must begin. The provider returns only to one host, which needs the
 // attempt's cookie.
-func (s *service) describeSignIn(*httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) describeSignIn(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.SignInPage{URL: s.provider.PageURL()}), s.requireOIDC()
 }
 
-func (s *service) redeemCode(c *httpserver.Call, body wire.SignInCode) (httpserver.Answer, error) {
+func (s *Service) redeemCode(c *httpserver.Call, body wire.SignInCode) (httpserver.Answer, error) {
 	if err := s.requireOIDC(); err != nil {
 		return httpserver.Answer{}, err
 	}

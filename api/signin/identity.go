@@ -15,6 +15,8 @@ type identity struct {
 	groupsClaim     string
 	emailDomains    []string
 	userInfoFailure string
+
+	userInfoOmitsGroups bool
 }
 
 // verificationClaims say whether the provider has verified the address. Entra ID has only the second: the owner of the address's
@@ -61,6 +63,17 @@ func (id *identity) hasUnverifiedEmail() bool {
 
 func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 
+// omitsGroups reports whether the provider says that it has left out the groups.
+func (id *identity) omitsGroups() bool {
+	return id.userInfoOmitsGroups || omitsGroups(id.claims, id.groupsClaim)
+}
+
+// omitsGroups reads _claim_names, which lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).
+func omitsGroups(claims map[string]any, groupsClaim string) bool {
+	elsewhere, _ := claims["_claim_names"].(map[string]any)
+	return elsewhere[groupsClaim] != nil || isTrue(claims["hasgroups"])
+}
+
 // complete adds the claims from UserInfo that the ID token lacks. The email address and its verification are always taken
 // from the same source, so that a verified flag is never applied to a different address.
 func (id *identity) complete(userInfo map[string]any) {
@@ -75,6 +88,7 @@ func (id *identity) complete(userInfo map[string]any) {
 	}
 	if !id.hasGroups() {
 		id.claims[id.groupsClaim] = userInfo[id.groupsClaim]
+		id.userInfoOmitsGroups = omitsGroups(userInfo, id.groupsClaim)
 	}
 }
 
@@ -102,7 +116,7 @@ func (id *identity) user() access.User {
 func (id *identity) missing() string {
 	var list []string
 	if id.userInfoFailure != "" {
-		list = append(list, "the provider's UserInfo failed ("+id.userInfoFailure+")")
+		list = append(list, id.userInfoText())
 	}
 	switch stated, _ := id.verification(); {
 	case id.claims["email"] == nil:
@@ -113,11 +127,9 @@ func (id *identity) missing() string {
 	case id.hasUnverifiedEmail():
 		list = append(list, `the claim "email" does not count, because "email_verified" is not true, or "xms_edov" is false`)
 	}
-	// _claim_names lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).
-	elsewhere, _ := id.claims["_claim_names"].(map[string]any)
 	switch {
 	case id.hasGroups():
-	case elsewhere[id.groupsClaim] != nil || id.claims["hasgroups"] != nil:
+	case id.omitsGroups():
 		list = append(list, fmt.Sprintf("the provider left out the claim %q, as Entra ID does for a user in more than 200 groups: "+
 			"let it send only the groups that are assigned to the application", id.groupsClaim))
 	default:

@@ -19,6 +19,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/api/problem"
 )
 
@@ -52,14 +53,14 @@ var ownPath = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
 
 var cloudPath = regexp.MustCompile(`^[\w.-]{1,128}/[\w.-]{1,128}$`)
 
-func (s *service) requireOIDC() error {
+func (s *Service) requireOIDC() error {
 	if s.provider.Issuer == "" {
 		return problem.New(problem.NotFound, "OIDC is not configured: set --oidc-issuer on the servers")
 	}
 	return nil
 }
 
-func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := s.requireOIDC(); err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -79,10 +80,10 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 // sendToProvider begins an attempt. If a is one that has added the scope email, it is repeated without that.
-func (s *service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
+func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
 	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
-		return s.failed(c, a, "oidc-unavailable", err), nil
+		return s.failed(c, a, failureCode(err), err), nil
 	}
 	a.State = rand.Text()
 	a.Nonce = rand.Text()
@@ -118,7 +119,7 @@ func promptForAccount(discovered *oidc.Provider) string {
 	return "login"
 }
 
-func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := s.requireOIDC(); err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -134,7 +135,7 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
-		answer := "the provider answered " + providerError(query.Get("error"), query.Get("error_description"), "")
+		answer := "the provider answered " + providerText(providerError(query.Get("error"), query.Get("error_description")), "")
 		tellForm(c, explanationCookie, answer)
 		return s.failed(c, a, "oidc-failed", errors.New(answer)), nil
 	}
@@ -143,20 +144,22 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	id, err := s.provider.identify(c.Context(), query.Get("code"), a)
 	if err != nil {
-		return s.failed(c, a, "oidc-failed", err), nil
+		return s.failed(c, a, failureCode(err), err), nil
 	}
 	view := c.Node().View()
 	if err := s.provider.checkUserInfo(view, id, a); err != nil {
 		tellForm(c, explanationCookie, err.Error())
-		return s.failed(c, a, "oidc-failed", err), nil
+		return s.failed(c, a, failureCode(err), err), nil
 	}
 	user := id.user()
 	user.Incomplete = id.mayLackClouds(view)
+	user.AddressUnknown = s.provider.missesAddress(id, a)
 	user.WantedCloud = a.Cloud
 	if err := c.SignInUser(user); err != nil {
 		return s.refused(c, a, id, err), nil
 	}
 	if id.userInfoFailure != "" {
+		s.provider.noteSignInWithoutUserInfo(id)
 		c.Log().Warn("signed in without UserInfo", "subject", id.subject, "error", id.userInfoFailure)
 	}
 	if id.hasUnverifiedEmail() {
@@ -166,7 +169,7 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 // refused leads a person whom the provider has confirmed, and this cluster has not, to the sign-in form.
-func (s *service) refused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
+func (s *Service) refused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
 	person := id.user()
 	tellForm(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
 	if errors.Is(err, access.ErrSuspended) {
@@ -175,6 +178,10 @@ func (s *service) refused(c *httpserver.Call, a attempt, id *identity, err error
 	if missing := id.missing(); missing != "" {
 		tellForm(c, explanationCookie, missing)
 		err = fmt.Errorf("%w; %s", err, missing)
+	}
+	if s.provider.needsUserInfoForRole(id) {
+		s.provider.health.Fail(signinhealth.UserInfoFails, id.userInfoText(), false)
+		return s.failed(c, a, "oidc-unavailable", err)
 	}
 	return s.failed(c, a, "oidc-no-role", err)
 }
@@ -219,8 +226,16 @@ func takeText(c *httpserver.Call, name string) string {
 	return text
 }
 
+// failureCode tells the sign-in form whether another attempt can help.
+func failureCode(err error) string {
+	if _, isFault := errors.AsType[*fault](err); isFault {
+		return "oidc-unavailable"
+	}
+	return "oidc-failed"
+}
+
 // failed leads to the sign-in form, where another attempt has the same destination. A command line may be waiting there.
-func (s *service) failed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
+func (s *Service) failed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
 	if s.logLines.Take("", time.Now()) == 0 {
 		c.Log().Warn("OIDC sign-in failed", "error", err)
 	}

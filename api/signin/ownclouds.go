@@ -41,6 +41,6 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	return own
 }
 
-func (s *service) listOwnClouds(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) listOwnClouds(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(s.provider.OwnClouds(c.View, *c.Caller.Person)), nil
 }

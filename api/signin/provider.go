@@ -3,7 +3,6 @@ package signin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/node/outside"
 )
 
@@ -49,6 +49,8 @@ type OIDC struct {
 type provider struct {
 	OIDC
 
+	health *signinhealth.Record
+
 	mu         sync.Mutex
 	discovered *oidc.Provider
 	err        error
@@ -56,6 +58,8 @@ type provider struct {
 
 	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token lacked.
 	userInfoHasAddresses atomic.Bool
+	// userInfoIsOptional is set once a person has signed in at this node although UserInfo had failed.
+	userInfoIsOptional atomic.Bool
 }
 
 func (p *provider) withClient(ctx context.Context) context.Context {
@@ -66,14 +70,10 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Now().After(p.until) {
-		p.discovered, p.err = oidc.NewProvider(p.withClient(context.WithoutCancel(ctx)), p.Issuer)
-		p.until = time.Now().Add(discoveryLife)
-		if p.err != nil {
-			p.until = time.Now().Add(discoveryRetry)
-		}
+		p.fetchEndpoints(context.WithoutCancel(ctx))
 	}
 	if p.err != nil {
-		return nil, nil, fmt.Errorf("discover --oidc-issuer %s: %w", p.Issuer, p.err)
+		return nil, nil, p.err
 	}
 	secret := ""
 	if p.ClientSecret != nil {
@@ -85,33 +85,52 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	}, nil
 }
 
+// fetchEndpoints needs the lock.
+func (p *provider) fetchEndpoints(ctx context.Context) {
+	p.discovered, p.err = oidc.NewProvider(p.withClient(ctx), p.Issuer)
+	if p.err != nil {
+		p.err = p.failDiscovery(p.err)
+		p.until = time.Now().Add(discoveryRetry)
+		return
+	}
+	p.until = time.Now().Add(discoveryLife)
+	p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
+}
+
+func (p *provider) forgetEndpoints() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.until = time.Time{}
+}
+
 // identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and nonce (OpenID
 // Connect Core, section 3.1.3.7). Claims that the ID token lacks are fetched from the UserInfo endpoint.
 func (p *provider) identify(ctx context.Context, code string, a attempt) (*identity, error) {
+	ctx = context.WithoutCancel(ctx) // A browser that leaves must not look like a provider that fails.
 	discovered, client, err := p.discover(ctx)
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
-	// A rejection is reported in a new error instead of being wrapped, because its text can contain the client secret.
-	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return nil, fmt.Errorf("the provider rejected the code with status %d and error %s: check --oidc-client-id and --oidc-client-secret-file",
-			rejected.Response.StatusCode, providerError(rejected.ErrorCode, rejected.ErrorDescription, client.ClientSecret))
-	}
+	tokens, err := p.exchange(ctx, client, code, a.Verifier)
 	if err != nil {
-		return nil, fmt.Errorf("exchange the code: %w", err)
+		return nil, err
 	}
 	raw, _ := tokens.Extra("id_token").(string)
+	if raw == "" { // This is no fault, because a person can remove the scope openid from the provider's URL.
+		return nil, errors.New("the provider sent no ID token")
+	}
 	token, err := discovered.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
 	if err != nil {
-		return nil, fmt.Errorf("invalid ID token: %w", err)
+		return nil, p.fail(signinhealth.InvalidToken, "invalid ID token: "+providerText(err.Error(), raw))
 	}
+	p.health.Pass(signinhealth.InvalidToken)
 	id := &identity{subject: token.Subject, groupsClaim: p.GroupsClaim, emailDomains: p.EmailDomains}
 	if token.Claims(&id.claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
 		return nil, errors.New("invalid ID token: wrong nonce or no subject")
 	}
 	hasAllClaims := id.hasEmail() && id.hasGroups()
 	if hasAllClaims || discovered.UserInfoEndpoint() == "" {
+		p.health.Pass(signinhealth.UserInfoFails)
 		return id, nil
 	}
 	var more map[string]any
@@ -120,7 +139,9 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
 	case info.Subject != token.Subject || info.Claims(&more) != nil: // See OpenID Connect Core, section 5.3.2.
-		return nil, errors.New("the provider's UserInfo is about another subject than its ID token")
+		return nil, p.fail(signinhealth.UserInfoFails, "the provider's UserInfo is about another subject than its ID token")
+	default:
+		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
 	}
 	before := id.user()
 	id.complete(more)
@@ -131,11 +152,11 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 }
 
 // providerError describes an error response of OAuth 2.0 (RFC 6749, sections 4.1.2.1 and 5.2).
-func providerError(code, description, secret string) string {
+func providerError(code, description string) string {
 	if description != "" {
-		code += " (" + description + ")"
+		return code + " (" + description + ")"
 	}
-	return providerText(code, secret)
+	return code
 }
 
 // providerText turns a text from the provider into one short line, and redacts the given secret in it.

@@ -4,22 +4,39 @@ package signin
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-type service struct {
+// Service has the operations on sessions, and knows why they fail.
+type Service struct {
 	provider provider
 	cookies  *access.Cookies
 	// These limits keep anonymous callers from flooding the provider with code exchanges, or the log with messages.
 	exchanges, logLines *ratelimit.Buckets
+
+	// Only [Service.Check] uses these fields.
+	lastCheck   time.Time
+	missedCheck bool
 }
 
-// Routes returns the operations on sessions. If cfg is the zero value, OIDC is disabled.
-func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
-	s := &service{provider: provider{OIDC: cfg}, cookies: cookies, exchanges: ratelimit.New(2, 50), logLines: ratelimit.New(1, 10)}
+// New creates the service. If cfg is the zero value, OIDC is disabled.
+func New(cfg OIDC, cookies *access.Cookies) *Service {
+	return &Service{
+		provider: provider{OIDC: cfg, health: signinhealth.NewRecord()}, cookies: cookies,
+		exchanges: ratelimit.New(2, 50), logLines: ratelimit.New(1, 10),
+	}
+}
+
+// Routes is short for [New] and [Service.Routes].
+func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route { return New(cfg, cookies).Routes() }
+
+// Routes returns the operations on sessions.
+func (s *Service) Routes() []httpserver.Route {
 	op := httpserver.NewRoute
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	all := httpserver.Access{

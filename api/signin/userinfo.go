@@ -1,9 +1,9 @@
 package signin
 
 import (
-	"errors"
 	"slices"
 
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
 )
 
@@ -16,15 +16,35 @@ func (p *provider) checkUserInfo(v *fsm.View, id *identity, a attempt) error {
 	if id.userInfoFailure == "" || !id.user().LacksAddress() {
 		return nil
 	}
-	failure := "the provider's UserInfo failed (" + id.userInfoFailure + ")"
 	if p.userInfoHasAddresses.Load() {
-		return errors.New(failure)
+		return p.fail(signinhealth.UserInfoFails, id.userInfoText())
 	}
-	if slices.Contains(p.scopesOf(a), scopeEmail) && suspendsAnAddress(v) {
-		return errors.New(failure + ", so the address cannot be compared with the suspended ones: " +
-			"if it always fails, an admin must suspend subjects instead of addresses")
+	if p.missesAddress(id, a) && suspendsAnAddress(v) {
+		return p.fail(signinhealth.AddressSuspended, id.userInfoText()+", so the address cannot be compared with the suspended ones")
 	}
 	return nil
+}
+
+func (id *identity) userInfoText() string {
+	return "the provider's UserInfo failed (" + id.userInfoFailure + ")"
+}
+
+// missesAddress reports whether UserInfo might have given an address, had it not failed.
+func (p *provider) missesAddress(id *identity, a attempt) bool {
+	return id.userInfoFailure != "" && id.user().LacksAddress() && slices.Contains(p.scopesOf(a), scopeEmail)
+}
+
+// needsUserInfoForRole reports whether the failure of UserInfo explains why a person has no role. It does not where others sign in
+// without UserInfo.
+func (p *provider) needsUserInfoForRole(id *identity) bool {
+	return id.userInfoFailure != "" && !id.hasGroups() && !p.userInfoIsOptional.Load()
+}
+
+func (p *provider) noteSignInWithoutUserInfo(id *identity) {
+	p.userInfoIsOptional.Store(true)
+	if id.hasGroups() && !p.userInfoHasAddresses.Load() {
+		p.health.Pass(signinhealth.UserInfoFails)
+	}
 }
 
 func suspendsAnAddress(v *fsm.View) bool {
@@ -36,15 +56,18 @@ func suspendsAnAddress(v *fsm.View) bool {
 	return false
 }
 
-// mayLackClouds reports whether some cloud names people by a claim that UserInfo has failed to give.
+// mayLackClouds reports whether some cloud names people by a claim that the provider has left out, or has failed to give.
 func (id *identity) mayLackClouds(v *fsm.View) bool {
-	if id.userInfoFailure == "" {
+	failed := id.userInfoFailure != ""
+	lacksGroups := !id.hasGroups() && (failed || id.omitsGroups())
+	lacksAddress := !id.hasEmail() && failed
+	if !lacksGroups && !lacksAddress {
 		return false
 	}
 	for cloud := range v.AllClouds() {
 		for _, named := range cloud.GetIdentities().GetUsers() {
-			byGroup := named.GetGroup() != "" && !id.hasGroups()
-			byAddress := named.GetEmail() != "" && !id.hasEmail()
+			byGroup := named.GetGroup() != "" && lacksGroups
+			byAddress := named.GetEmail() != "" && lacksAddress
 			if byGroup || byAddress {
 				return true
 			}

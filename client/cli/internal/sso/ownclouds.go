@@ -27,7 +27,8 @@ func RequireClouds(own wire.OwnClouds) error {
 // WarnOfOmittedGroups tells a person how to get a cloud that her session lacks.
 func WarnOfOmittedGroups(cmd *cobra.Command, own wire.OwnClouds) {
 	if own.Incomplete {
-		kit.Warn(cmd, "the identity provider failed to give your groups or your address: if a cloud is missing, run keysteward login again")
+		kit.Warn(cmd, "the identity provider did not give your groups or your address, so no context is removed: "+
+			"if a cloud is missing, run keysteward login again, and if that does not help, ask "+own.Contact)
 	} else if own.OmittedGroups > 0 {
 		kit.Warn(cmd, fmt.Sprintf("%d of your groups did not fit into your session: to get a missing cloud, "+
 			"run keysteward login --prefer-cloud PROJECT/CLOUD", own.OmittedGroups))

@@ -363,6 +363,13 @@ with "namespace", or with "namespace, pod".
     annotations:
       summary: Kubernetes does not review the tokens of pods
       description: "Pods sign only until their tokens expire. `keysteward status` names the members, the reason and the time."
+  - alert: KeystewardSignInFails
+    runbook: people-cannot-sign-in
+    attention: [sign-in-fails]
+    for: 2m
+    annotations:
+      summary: People cannot sign in with the identity provider
+      description: "Their kubectl stops working after their sessions end. `keysteward status` names the cause."
   # Former leaders keep their old value, so the newest one counts. 0: there never was a backup.
   - alert: KeystewardBackupLate
     expr: >-
