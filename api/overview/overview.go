@@ -35,6 +35,8 @@ type Config struct {
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
 	// Gate reports which credentials are expiring, and which can take keys from several pools.
 	Gate *access.Gate
+	// SignIn reports why people cannot sign in.
+	SignIn signInService
 	// LearnBackup is called for each member's report, with the newest scheduled backup in that report.
 	LearnBackup func(wire.ScheduledBackup)
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
@@ -106,6 +108,10 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 			s.snapshot(0)
 		}
 		cfg.Reports.uses = func() access.Uses { return cfg.Gate.Uses(s.node.View(), time.Now()) }
+		if cfg.SignIn != nil {
+			cfg.Reports.signIn = cfg.SignIn.Health()
+			cfg.Reports.watchSignIn = s.watchSignIn
+		}
 	}
 	return s, server.Registry.Register(collector{s})
 }
@@ -153,6 +159,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		overdueExitItems(view, now, s.cfg.Epoch), next.blsDepositItems(view, s.cfg),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.reviewItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
+		next.signInItems(s.cfg.SignIn),
 		next.mispaidItems(), next.confirmationItems(), next.unverifiedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),

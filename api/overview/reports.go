@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -81,6 +82,8 @@ type Report struct {
 	TokenReviews *podtoken.Outage `json:"tokenReviews,omitempty"`
 	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it in.
 	Uses access.Uses `json:"uses,omitzero"`
+	// SignIn says why people cannot sign in at this member. [Reports] fills it in.
+	SignIn signinhealth.Report `json:"signIn,omitzero"`
 }
 
 // BeaconProblem says why a beacon node cannot be used.
@@ -125,6 +128,9 @@ type Reports struct {
 	withoutLeader atomic.Pointer[beacon.Span]
 	// collected is called each time that all members have been asked for their reports.
 	collected func()
+	// watchSignIn keeps signIn up to date. Both can be nil.
+	signIn      *signinhealth.Record
+	watchSignIn func(context.Context)
 }
 
 // received is a member's last report with the time of its arrival. The report is empty if the member's version is too old to
@@ -147,6 +153,9 @@ func NewReports(own func() Report, members http.RoundTripper) *Reports {
 func (r *Reports) own() Report {
 	report := r.facts()
 	report.Uses = r.uses()
+	if r.signIn != nil {
+		report.SignIn = r.signIn.Report()
+	}
 	report.CannotDial = r.oneWay.members()
 	if gap := r.withoutLeader.Load(); gap != nil {
 		report.WithoutLeader = *gap
@@ -168,6 +177,11 @@ func (r *Reports) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 
 // Run collects reports until the context ends.
 func (r *Reports) Run(ctx context.Context, status func() node.Status) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	if r.watchSignIn != nil {
+		watching.Go(func() { r.watchSignIn(ctx) })
+	}
 	for {
 		r.collect(ctx, status())
 		r.collected()
