@@ -71,8 +71,8 @@ func Paths(variable string) []string {
 }
 
 // Merge adds the contexts of a kubeconfig to the files that kubectl reads. Each context shares its name with its cluster and
-// its user. All three entries are marked with their [Origin], so that a later Merge can replace them. If unrelated entries
-// already use these names, nothing changes and the error wraps [ErrTaken].
+// its user. All three entries are marked with their [Origin], so that a later Merge can update them, and keep what their
+// user has added. If unrelated entries already use these names, nothing changes and the error wraps [ErrTaken].
 //
 // As with kubectl, new entries go to the first existing file, or to the last path if no file exists. Existing entries stay
 // in their file. Symbolic links are followed. Changed files get mode 0600.
@@ -222,34 +222,36 @@ func openFile(path string) (*file, error) {
 // and returns descriptions of those entries.
 func (s fileSet) put(e entry, force bool) (taken []string) {
 	var changes []func()
-	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set func(*clientcmdapi.Config)) {
+	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set setter) {
 		at := s.fallback()
+		ours := false
 		for _, f := range s {
 			extensions, found := has(f.config)
 			if !found {
 				continue
 			}
 			at = f
-			if !force && !e.origin.made(extensions) {
+			ours = e.origin.made(extensions)
+			if !force && !ours {
 				taken = append(taken, fmt.Sprintf("%s %q of %s", kind, e.name, f.path))
 				return
 			}
 			break
 		}
-		changes = append(changes, func() { set(at.config) })
+		changes = append(changes, func() { set(at.config, ours) })
 	}
 	try("context", func(c *clientcmdapi.Config) (map[string]runtime.Object, bool) {
 		old, found := c.Contexts[e.name]
 		return extensionsOf(old, func(o *clientcmdapi.Context) map[string]runtime.Object { return o.Extensions }), found
-	}, func(c *clientcmdapi.Config) { c.Contexts[e.name] = e.context })
+	}, func(c *clientcmdapi.Config, ours bool) { update(c.Contexts, e.name, e.context, ours, mergedContext) })
 	try("cluster", func(c *clientcmdapi.Config) (map[string]runtime.Object, bool) {
 		old, found := c.Clusters[e.name]
 		return extensionsOf(old, func(o *clientcmdapi.Cluster) map[string]runtime.Object { return o.Extensions }), found
-	}, func(c *clientcmdapi.Config) { c.Clusters[e.name] = e.cluster })
+	}, func(c *clientcmdapi.Config, ours bool) { update(c.Clusters, e.name, e.cluster, ours, mergedCluster) })
 	try("user", func(c *clientcmdapi.Config) (map[string]runtime.Object, bool) {
 		old, found := c.AuthInfos[e.name]
 		return extensionsOf(old, func(o *clientcmdapi.AuthInfo) map[string]runtime.Object { return o.Extensions }), found
-	}, func(c *clientcmdapi.Config) { c.AuthInfos[e.name] = e.user })
+	}, func(c *clientcmdapi.Config, ours bool) { update(c.AuthInfos, e.name, e.user, ours, mergedUser) })
 	if len(taken) > 0 {
 		return taken
 	}
@@ -257,6 +259,17 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 		change()
 	}
 	return nil
+}
+
+// setter writes one entry into a file. ours says whether that file has the entry from an earlier merge of the same cloud.
+type setter func(c *clientcmdapi.Config, ours bool)
+
+// update keeps nothing of an unrelated entry, whose proxy or plugin must not get this cloud's credentials.
+func update[T any](entries map[string]*T, name string, fresh *T, ours bool, merge func(old, fresh *T) *T) {
+	if !ours {
+		delete(entries, name)
+	}
+	entries[name] = merge(entries[name], fresh)
 }
 
 func (s fileSet) hasContext(name string) bool {

@@ -22,11 +22,15 @@ type Origin struct {
 
 // mark returns the origin as a kubeconfig extension.
 func (o Origin) mark() map[string]runtime.Object {
-	text, err := json.Marshal(o)
+	return map[string]runtime.Object{extension: asExtension(o)}
+}
+
+func asExtension(value any) runtime.Object {
+	text, err := json.Marshal(value)
 	if err != nil {
-		panic(err) // Encoding a struct of strings cannot fail.
+		panic(err) // Encoding our plain structs cannot fail.
 	}
-	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: text, ContentType: runtime.ContentTypeJSON}}
+	return &runtime.Unknown{Raw: text, ContentType: runtime.ContentTypeJSON}
 }
 
 // made reports whether the extensions mark a kubeconfig entry as having the origin o.

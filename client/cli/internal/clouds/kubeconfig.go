@@ -24,9 +24,9 @@ The kubeconfig contains a PRIVATE KEY. It is printed on standard output, written
 or the file of --out). An existing file with other content is replaced only with --force.
 
 Contexts are named USER@REFERENCE/PROJECT/CLOUD, and USER@REFERENCE for short. --merge
-replaces entries of an earlier merge for the same cluster and cloud. A short name that
-belongs to something else stays so, unless you give --force. The current context changes
-only with --set-current.
+updates the address and credentials of an earlier merge for the same cluster and cloud, and
+keeps your own settings there, such as proxy-url. A short name that belongs to something
+else stays so, unless you give --force. The current context changes only with --set-current.
 
 The kubeconfig expires with its certificate. With --exec, kubectl runs "keysteward
 credential" to get a valid one from the current --server. Instead of a key the kubeconfig

@@ -35,7 +35,11 @@ func (f *kubeconfigFlags) withPlugin(
 	if err != nil {
 		return err
 	}
-	plugin := &kubefile.Plugin{Command: a.Command(), Env: map[string]string{}, Args: func(reference string) []string {
+	command := kit.CommandName // The file may be for another computer.
+	if f.merge {
+		command = a.Command()
+	}
+	plugin := &kubefile.Plugin{Command: command, Env: map[string]string{}, Args: func(reference string) []string {
 		return f.pluginArguments(o, reference)
 	}}
 	if f.CAFile != "" {

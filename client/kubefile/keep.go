@@ -1,0 +1,148 @@
+package kubefile
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// A merge owns the address, the credentials and the links between its entries. Everything else in them is the person's. Some fields
+// can come from either side, so each entry records what the last merge has received, and a different value is her choice.
+
+// receivedExtension is the name of the kubeconfig extension that stores a [received].
+const receivedExtension = "keysteward.io/received"
+
+type received struct {
+	Namespace       string                           `json:"namespace,omitempty"`
+	TLSServerName   string                           `json:"tlsServerName,omitempty"`
+	HasCA           bool                             `json:"hasCA,omitempty"`
+	Command         string                           `json:"command,omitempty"`
+	InteractiveMode clientcmdapi.ExecInteractiveMode `json:"interactiveMode,omitempty"`
+}
+
+// receivedOf returns the assumed values for an entry without a record, as versions before 0.9.0 wrote them.
+func receivedOf(extensions map[string]runtime.Object, assumed received) received {
+	var found received
+	unknown, ok := extensions[receivedExtension].(*runtime.Unknown)
+	if !ok || json.Unmarshal(unknown.Raw, &found) != nil {
+		return assumed
+	}
+	return found
+}
+
+// joinedWith returns the extensions of a merged entry.
+func (r received) joinedWith(old, fresh map[string]runtime.Object) map[string]runtime.Object {
+	all := map[string]runtime.Object{}
+	maps.Copy(all, old)
+	maps.Copy(all, fresh)
+	all[receivedExtension] = asExtension(r)
+	return all
+}
+
+// choose returns the person's value if she has changed the received one.
+func choose[T ~string](present, before, fresh T) T {
+	if present == before {
+		return fresh
+	}
+	return cmp.Or(present, fresh)
+}
+
+// In the following functions, old is nil unless an earlier merge of the same cloud has written it.
+
+func mergedContext(old, fresh *clientcmdapi.Context) *clientcmdapi.Context {
+	merged := cmp.Or(old, fresh).DeepCopy()
+	now := received{Namespace: fresh.Namespace}
+	before := receivedOf(merged.Extensions, now)
+	merged.Cluster = fresh.Cluster
+	merged.AuthInfo = fresh.AuthInfo
+	merged.Namespace = choose(merged.Namespace, before.Namespace, fresh.Namespace)
+	merged.Extensions = now.joinedWith(merged.Extensions, fresh.Extensions)
+	return merged
+}
+
+func mergedCluster(old, fresh *clientcmdapi.Cluster) *clientcmdapi.Cluster {
+	merged := cmp.Or(old, fresh).DeepCopy()
+	now := received{TLSServerName: fresh.TLSServerName, HasCA: len(fresh.CertificateAuthorityData) > 0}
+	assumed := received{HasCA: true}
+	if merged.Server != fresh.Server || fresh.TLSServerName != "" {
+		assumed.TLSServerName = merged.TLSServerName
+	}
+	before := receivedOf(merged.Extensions, assumed)
+	merged.Server = fresh.Server
+	merged.TLSServerName = choose(merged.TLSServerName, before.TLSServerName, fresh.TLSServerName)
+	if now.HasCA || before.HasCA {
+		merged.CertificateAuthorityData = fresh.CertificateAuthorityData
+	}
+	if now.HasCA { // kubectl refuses a cluster that has either of these beside an embedded CA.
+		merged.CertificateAuthority = ""
+		merged.InsecureSkipTLSVerify = false
+	}
+	merged.Extensions = now.joinedWith(merged.Extensions, fresh.Extensions)
+	return merged
+}
+
+func mergedUser(old, fresh *clientcmdapi.AuthInfo) *clientcmdapi.AuthInfo {
+	old = cmp.Or(old, fresh)
+	merged := fresh.DeepCopy()
+	merged.Impersonate = old.Impersonate
+	merged.ImpersonateUID = old.ImpersonateUID
+	merged.ImpersonateGroups = old.ImpersonateGroups
+	merged.ImpersonateUserExtra = old.ImpersonateUserExtra
+	if old != fresh && old.Exec != nil && merged.Exec != nil {
+		keepPluginSettings(merged.Exec, old.Exec, receivedOf(old.Extensions, receivedPlugin(old.Exec)))
+	}
+	merged.Extensions = receivedPlugin(fresh.Exec).joinedWith(old.Extensions, fresh.Extensions)
+	return merged
+}
+
+func receivedPlugin(plugin *clientcmdapi.ExecConfig) received {
+	if plugin == nil {
+		return received{}
+	}
+	return received{Command: plugin.Command, InteractiveMode: plugin.InteractiveMode}
+}
+
+// These are the parts of the command "keysteward credential" that a merge owns. Each of the flags has a value.
+const (
+	pluginVerb           = "credential"
+	pluginVariablePrefix = "KEYSTEWARD_USER_"
+)
+
+var pluginFlags = []string{"--project", "--cloud", "--ref", "--server", "--user", "--sso-context"}
+
+func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
+	verb := slices.Index(old.Args, pluginVerb)
+	if verb < 0 {
+		return // This is another program.
+	}
+	merged.Args = append(merged.Args, addedArguments(old.Args[verb+1:])...)
+	if old.Command != before.Command { // She has given a path, or a wrapper with arguments of its own.
+		merged.Command = old.Command
+		merged.Args = slices.Concat(old.Args[:verb], merged.Args)
+	}
+	merged.InteractiveMode = choose(old.InteractiveMode, before.InteractiveMode, merged.InteractiveMode)
+	merged.ProvideClusterInfo = old.ProvideClusterInfo
+	for _, variable := range old.Env {
+		isSet := slices.ContainsFunc(merged.Env, func(v clientcmdapi.ExecEnvVar) bool { return v.Name == variable.Name })
+		if !isSet && !strings.HasPrefix(variable.Name, pluginVariablePrefix) {
+			merged.Env = append(merged.Env, variable)
+		}
+	}
+}
+
+func addedArguments(args []string) (added []string) {
+	for i := 0; i < len(args); i++ {
+		switch flag, _, hasValue := strings.Cut(args[i], "="); {
+		case !slices.Contains(pluginFlags, flag):
+			added = append(added, args[i])
+		case !hasValue:
+			i++
+		}
+	}
+	return added
+}
