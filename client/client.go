@@ -120,7 +120,7 @@ func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 // Close closes idle connections. Running calls continue.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// newTransport returns a transport that ignores HTTP proxy settings, because a proxy would learn which servers hold the keys.
+// newTransport returns a transport that ignores the environment's proxy, because a proxy would learn which servers hold the keys.
 func newTransport(config Config) (*http.Transport, error) {
 	roots, err := readRoots(config.CAFile, config.CA)
 	if err != nil {
@@ -136,7 +136,7 @@ func newTransport(config Config) (*http.Transport, error) {
 	} else if config.CertFile != "" {
 		secure.GetClientCertificate = config.certificateReader()
 	}
-	return &http.Transport{
+	transport := &http.Transport{
 		DialContext:         config.dialer(),
 		TLSClientConfig:     secure,
 		TLSHandshakeTimeout: config.DialTimeout,
@@ -147,7 +147,11 @@ func newTransport(config Config) (*http.Transport, error) {
 		ExpectContinueTimeout:  5 * time.Second,
 		IdleConnTimeout:        time.Minute,
 		MaxResponseHeaderBytes: 64 << 10,
-	}, nil
+	}
+	if config.Proxy != nil {
+		transport.DialTLSContext = proxyDialer{config: config, dial: transport.DialContext, transport: transport}.dialTLS
+	}
+	return transport, nil
 }
 
 func (c Config) dialer() func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -103,7 +103,7 @@ func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Clien
 	f.TokenFile = ""
 	f.Cert = ""
 	return client.New(client.Config{
-		Servers: f.Servers, Token: f.Token, CA: []byte(ca), RetryFor: -1,
+		Servers: f.Servers, Token: f.Token, CA: []byte(ca), RetryFor: -1, Dial: a.Dial, Proxy: f.Proxy(cmd, a),
 		Logger: f.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: f.Trouble(cmd),
 	})
 }

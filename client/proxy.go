@@ -1,0 +1,176 @@
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"golang.org/x/net/proxy"
+)
+
+const (
+	// proxyHeadStart is how long only the proxy is tried. It is shorter than silentAfter, so a proxy that hangs fails no request.
+	proxyHeadStart = time.Second
+	// proxySteps is how many times DialTimeout a connection through a proxy may take: TCP, the tunnel and TLS.
+	proxySteps     = 3
+	maxProxyAnswer = 64 << 10
+)
+
+var proxyPorts = map[string]string{"http": "80", "https": "443", "socks5": "1080", "socks5h": "1080"}
+
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+func (d dialFunc) Dial(network, address string) (net.Conn, error) {
+	return d(context.Background(), network, address)
+}
+
+func (d dialFunc) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return d(ctx, network, address)
+}
+
+// proxyDialer opens TLS connections through [Config.Proxy], or directly if that fails. The handshake is part of each attempt,
+// because a proxy can accept a tunnel that leads nowhere, or answer with a certificate of its own.
+type proxyDialer struct {
+	config    Config
+	dial      dialFunc
+	transport *http.Transport
+}
+
+type dialResult struct {
+	conn net.Conn
+	err  error
+}
+
+func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, error) {
+	via, err := d.config.Proxy(&url.URL{Scheme: "https", Host: address})
+	if err != nil || via == nil {
+		return d.connect(ctx, nil, address)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var proxied, direct dialResult
+	proxyDone := d.begin(ctx, via, address)
+	var directDone <-chan dialResult
+	headStart := time.NewTimer(proxyHeadStart)
+	defer headStart.Stop()
+	for proxied.err == nil || direct.err == nil {
+		select {
+		case proxied = <-proxyDone:
+		case direct = <-directDone:
+		case <-headStart.C:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if conn := cmp.Or(proxied.conn, direct.conn); conn != nil {
+			return conn, nil
+		}
+		if directDone == nil {
+			directDone = d.begin(ctx, nil, address)
+		}
+	}
+	// Only a certificate says something about the server. Other errors of the proxy must not decide whether to retry.
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](proxied.err); ok {
+		return nil, fmt.Errorf("through the proxy %s: %w; directly: %w", via.Host, proxied.err, direct.err)
+	}
+	return nil, fmt.Errorf("through the proxy %s: %s; directly: %w", via.Host, proxied.err.Error(), direct.err)
+}
+
+// begin connects in the background. It closes a connection that has not been received when the context ends.
+func (d proxyDialer) begin(ctx context.Context, via *url.URL, address string) <-chan dialResult {
+	done := make(chan dialResult)
+	go func() {
+		conn, err := d.connect(ctx, via, address)
+		select {
+		case done <- dialResult{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}()
+	return done
+}
+
+// connect connects directly if via is nil.
+func (d proxyDialer) connect(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, proxySteps*d.config.DialTimeout)
+	defer cancel()
+	conn, err := d.open(ctx, via, address)
+	if err != nil {
+		return nil, err
+	}
+	settings := d.transport.TLSClientConfig.Clone()
+	settings.ServerName, _, _ = net.SplitHostPort(address)
+	secure := tls.Client(conn, settings)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return secure, nil
+}
+
+func (d proxyDialer) open(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	if via == nil {
+		return d.dial(ctx, "tcp", address)
+	}
+	if proxyPorts[via.Scheme] == "" {
+		return nil, fmt.Errorf("unknown scheme %q: expected http, https or socks5", via.Scheme)
+	}
+	if via.Scheme != "http" && via.Scheme != "https" {
+		return d.openSOCKS(ctx, via, address)
+	}
+	conn, err := d.dial(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), proxyPorts[via.Scheme])))
+	if err != nil {
+		return nil, err
+	}
+	if via.Scheme == "https" {
+		conn = tls.Client(conn, &tls.Config{ServerName: via.Hostname(), MinVersion: tls.VersionTLS12})
+	}
+	if err := requestTunnel(ctx, conn, via, address); err != nil {
+		_ = conn.Close()
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return conn, nil
+}
+
+func (d proxyDialer) openSOCKS(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	socks, err := proxy.FromURL(via, d.dial)
+	if err != nil {
+		return nil, err
+	}
+	withContext, ok := socks.(proxy.ContextDialer)
+	if !ok {
+		return nil, errors.New("the SOCKS dialer cannot time out")
+	}
+	return withContext.DialContext(ctx, "tcp", address)
+}
+
+func requestTunnel(ctx context.Context, conn net.Conn, via *url.URL, address string) error {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address, Header: http.Header{}}
+	if via.User != nil {
+		password, _ := via.User.Password()
+		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(via.User.Username()+":"+password)))
+	}
+	if err := request.Write(conn); err != nil {
+		return err
+	}
+	// The buffer cannot take bytes of the tunnel, because a TLS server waits for its client.
+	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), request) //nolint:bodyclose // it is the tunnel
+	if err != nil {
+		return err
+	}
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+	}
+	return nil
+}
