@@ -47,6 +47,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
 		return serverStep(value, err) // A server lacks the flags that the advice about credentials and certificates names.
 	}
+	if _, answered := errors.AsType[*client.Problem](err); errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
+		return cmp.Or(serverCertificateStep(value, err), kit.ProxyStep(cmd))
+	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 

@@ -114,7 +114,7 @@ func (n *Connection) WithoutCredentials(cmd *cobra.Command, a *App) client.Confi
 	}
 	return client.Config{
 		Servers: n.Servers, CAFile: n.CAFile, CA: n.copiedCA(), RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
-		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
+		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd), Proxy: n.Proxy(cmd, a),
 	}
 }
 
