@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -47,11 +48,29 @@ func readQuantity(o *jsonbody.Object, name, text string) resource.Quantity {
 	amount, err := resource.ParseQuantity(text)
 	switch {
 	case err != nil:
-		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as 500m, 4 or 16Gi", problem.Quote(text))
+		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as %s", problem.Quote(text), examplesOf(name))
 	case amount.Sign() < 0:
 		o.Fail(problem.QuoteName(name), "%s is negative", problem.Quote(text))
 	}
 	return amount
+}
+
+func examplesOf(name string) string {
+	if strings.HasSuffix(name, "cpu") {
+		return "500m or 4"
+	}
+	return "4, 512Mi or 16Gi"
+}
+
+// amountRemarks warns about quantities in the cloud's plan that cannot be meant.
+func amountRemarks(k *fsmpb.LogicalCloud) []string {
+	s := fsm.PlannedSettings(k)
+	list := wire.AmountWarnings("defaultRequests", s.GetDefaultRequests())
+	list = append(list, wire.AmountWarnings("defaultLimits", s.GetDefaultLimits())...)
+	for _, q := range k.GetPlan().GetQuotas() {
+		list = append(list, wire.AmountWarnings("quota "+nameOf(q), q.GetHard())...)
+	}
+	return list
 }
 
 // exceeds reports whether amount is greater than limit. It returns false if either is missing or invalid.

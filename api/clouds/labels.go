@@ -18,8 +18,10 @@ import (
 
 // labels reads the labels of a cloud's namespace.
 func labels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
-	if stored.GetLabels()[podSecurity+"enforce"] != "" { // Clients of EMCO send null for a cloud without labels.
-		o.RefuseEmpty("labels", "the cloud's Pod Security level would be removed")
+	level := stored.GetLabels()[podSecurity+"enforce"]
+	if level != "" && o.Has("labels") && !o.HasValue("labels") { // Clients of EMCO send null for a cloud without labels.
+		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: send all labels that it should keep, such as %q: %q. "+
+			"A request without the field removes them all", podSecurity+"enforce", level)
 	}
 	inner := o.Object("labels")
 	all := inner.TextMap()

@@ -139,7 +139,7 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	}
 	w.Certificate = users[0].Certificate
 	w.Users = &users
-	remarks = append(remarks, defaultsRemarks(k)...)
+	remarks = slices.Concat(remarks, amountRemarks(k), defaultsRemarks(k))
 	if len(remarks) > 0 {
 		w.Remarks = &remarks
 	}

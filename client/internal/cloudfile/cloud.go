@@ -20,7 +20,7 @@ type Cloud struct {
 	Spec   spec `json:"spec"`
 	Status any  `json:"status,omitempty"` // Status is ignored when a file is read.
 
-	// warnings are about fields of the file that have no value.
+	// warnings are about fields of the file that have no value, or one that cannot be meant.
 	warnings []string
 }
 

@@ -2,6 +2,7 @@ package cloudfile
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -34,8 +35,17 @@ func Decode(doc document.Document) (*Cloud, error) {
 	if err := cloud.complete(); err != nil {
 		return nil, fmt.Errorf("cloud at line %d: %w", doc.Line, err)
 	}
-	cloud.warnings = warnings
+	cloud.warnings = slices.Concat(warnings, cloud.Spec.amountWarnings())
 	return cloud, nil
+}
+
+func (s *spec) amountWarnings() []string {
+	list := wire.AmountWarnings("defaultRequests", s.DefaultRequests)
+	list = append(list, wire.AmountWarnings("defaultLimits", s.DefaultLimits)...)
+	for _, q := range s.Quotas {
+		list = append(list, wire.AmountWarnings("quota "+q.Name, q.Hard)...)
+	}
+	return list
 }
 
 func shortForm(text string, target any) (ok bool) {

@@ -49,7 +49,7 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		if err := d.syntax.SetValue(node.Value, field, target); err != nil {
 			return fmt.Errorf("line %d: %s: %w", node.Line, field, err)
 		}
-	case node.Kind != yaml.ScalarNode || node.Decode(target) != nil:
+	case node.Kind != yaml.ScalarNode || !decodeScalar(node, target):
 		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
 		kind := to.Kind()
 		if kind == reflect.Pointer {
@@ -58,6 +58,15 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, cmp.Or(expected[kind], "a single value"))
 	}
 	return nil
+}
+
+// decodeScalar also accepts a quoted number or boolean, as templates write them.
+func decodeScalar(node *yaml.Node, target any) (ok bool) {
+	if node.Decode(target) == nil {
+		return true
+	}
+	text := strings.ToLower(strings.TrimSpace(node.Value))
+	return text != "null" && json.Unmarshal([]byte(text), target) == nil
 }
 
 // list decodes a list. The result is never nil, so that an empty list can be distinguished from a missing one.
