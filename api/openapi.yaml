@@ -1321,7 +1321,7 @@ paths:
             text/html:
               schema: {type: string}
         "303":
-          description: To `/sign-in` with `error=oidc-failed`, `oidc-no-role` or `oidc-suspended`. The node's log has the reason.
+          description: To `/sign-in` with `error=oidc-failed`, `oidc-unavailable`, `oidc-no-role` or `oidc-suspended`. The node's log has the reason.
         default: {$ref: "#/components/responses/Problem"}
   /v1/suspensions:
     parameters:
@@ -1349,7 +1349,8 @@ paths:
       description: |
         No session of hers is served any more, and her service accounts are deleted. The request
         waits up to 20 seconds for the Kubernetes clusters. Repeating it checks them again.
-        She may still have access if the answer has `pending` or `gaps`.
+        She may still have access if the answer has `pending` or `gaps`. A new `email` is refused
+        with `wrong-state` if the provider gives no addresses, because that could bar everybody.
         A restore keeps the suspension. Needs feature level 9. Roles: admin.
       requestBody:
         required: true
