@@ -383,6 +383,16 @@ groups:
         expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"token-reviews-fail"})
           > 0
         keep_firing_for: 2m
+      - alert: KeystewardSignInFails
+        annotations:
+          description: Their kubectl stops working after their sessions end. `keysteward
+            status` names the cause.
+          runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#people-cannot-sign-in
+          summary: People cannot sign in with the identity provider
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"sign-in-fails"})
+          > 0
+        for: 2m
+        keep_firing_for: 2m
       - alert: KeystewardBackupLate
         annotations:
           description: There was none for twice the interval. See `keysteward backup status`
@@ -581,7 +591,7 @@ groups:
             what is wrong and what to do.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         keep_firing_for: 2m
@@ -593,7 +603,7 @@ groups:
             do.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         for: 5m
