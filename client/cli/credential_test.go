@@ -156,7 +156,9 @@ func TestPluginInClientGo(t *testing.T) {
 	own, err := os.Executable()
 	require.NoError(t, err)
 	sh.command = own
-	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(sh.do(t, "kubeconfig get shop web eu --exec")))
+	path := filepath.Join(t.TempDir(), "config")
+	sh.do(t, "kubeconfig get shop web eu --exec --merge --set-current --out "+path)
+	config, err := clientcmd.BuildConfigFromFlags("", path)
 	require.NoError(t, err)
 	client, err := rest.HTTPClientFor(config)
 	require.NoError(t, err)

@@ -54,7 +54,7 @@ func TestCommandLineWithoutCgoChecksKeysAndSignatures(t *testing.T) {
 	c := startCluster(t)
 	sh := newShell(t).export("KEYSTEWARD_SERVER="+c.follower, "KEYSTEWARD_TOKEN_FILE="+c.AdminTokenFile, "KEYSTEWARD_CA_FILE="+c.CAFile)
 	sh.run(t, program, strings.Fields("allocate --pod staking/a --keys 2 --layout teku --out keys --timeout 2m")...)
-	sh.run(t, program, "kubeconfig", "get", "shop/web", "--exec", "--out", "kubeconfig")
+	sh.run(t, program, "kubeconfig", "get", "shop/web", "--exec", "--merge", "--set-current", "--out", "kubeconfig")
 	opened := sh.run(t, programs.Path(t, "keysteward"), "keys", "check", "keys")
 	require.Equal(t, opened, sh.run(t, program, "keys", "check", "keys"))
 	keys, _, _ := strings.Cut(opened, "2 keystores")

@@ -69,7 +69,7 @@ func TestWindowsUserLogsInAndGetsAKubeconfig(t *testing.T) {
 	sh.requireLogsIn(t, inProfile(".kube/config")[0], "alice")
 	require.Contains(t, keysteward("kubeconfig remove shop/web"), "alice@eu")
 
-	keysteward("kubeconfig get shop/web --exec --out kubeconfig")
+	keysteward("kubeconfig get shop/web --exec --merge --set-current --out kubeconfig")
 	keysteward("logout")
 	require.Empty(t, inProfile(".keysteward/config.tokens/*"))
 	runPluginsInWine(t, filepath.Join(sh.dir, "kubeconfig"))
