@@ -142,7 +142,7 @@ func (w *window) forgetBefore(epoch uint64) {
 	maps.DeleteFunc(w.syncCommittees, func(period uint64, _ []beaconapi.Number) bool { return (period+1)*w.syncPeriod <= epoch })
 }
 
-// blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names validator 0 although nobody
+// blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names validator 0 although no one
 // proposed it.
 func (w *window) blocksOf(epoch uint64) []*beaconapi.Block {
 	return slices.DeleteFunc(slices.Clone(w.blocks), func(b *beaconapi.Block) bool { return b.Slot/w.perEpoch != epoch || b.Slot == 0 })
