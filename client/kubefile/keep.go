@@ -107,13 +107,13 @@ func receivedPlugin(plugin *clientcmdapi.ExecConfig) received {
 	return received{Command: plugin.Command, InteractiveMode: plugin.InteractiveMode}
 }
 
-// These are the parts of the command "keysteward credential" that a merge owns. Each of the flags has a value.
-const (
-	pluginVerb           = "credential"
-	pluginVariablePrefix = "KEYSTEWARD_USER_"
-)
+const pluginVerb = "credential"
 
-var pluginFlags = []string{"--project", "--cloud", "--ref", "--server", "--user", "--sso-context"}
+// These are the parts of the command "keysteward credential" that a merge owns. Each of the flags has a value.
+var (
+	pluginFlags     = []string{"--project", "--cloud", "--ref", "--server", "--user", "--sso-context"}
+	pluginVariables = []string{"KEYSTEWARD_USER_TOKEN", "KEYSTEWARD_USER_CA"}
+)
 
 func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
 	verb := slices.Index(old.Args, pluginVerb)
@@ -129,7 +129,7 @@ func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
 	merged.ProvideClusterInfo = old.ProvideClusterInfo
 	for _, variable := range old.Env {
 		isSet := slices.ContainsFunc(merged.Env, func(v clientcmdapi.ExecEnvVar) bool { return v.Name == variable.Name })
-		if !isSet && !strings.HasPrefix(variable.Name, pluginVariablePrefix) {
+		if !isSet && !slices.Contains(pluginVariables, variable.Name) {
 			merged.Env = append(merged.Env, variable)
 		}
 	}
