@@ -106,7 +106,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
 	page := page.New(page.Config{
 		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
-		TokenHint: cfg.TokenHint,
+		TokenHint: cfg.TokenHint, OneAddress: cfg.HTTP.ForwardToLeader,
 	})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), sessions.Routes())
 	cloudService := clouds.New(cfg.Clouds, cfg.Clusters)

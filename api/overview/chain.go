@@ -75,7 +75,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 		}
 	}
 	epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch))
-	mayHaveEnded := len(s.silence.keys) > 0 && isRecent(s.outages.seen, next.at, s.cfg.Epoch)
+	mayHaveEnded := len(s.silence.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
 	isOutdated := epoch != s.silence.epoch || (mayHaveEnded && next.at.Sub(s.silence.taken) >= s.cfg.Epoch/scansAfterOutage)
 	if isOutdated && epoch >= 2 {
 		s.silence = findSilence(view, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present

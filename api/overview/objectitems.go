@@ -12,10 +12,15 @@ import (
 // because many other objects have the same problem. Its result can be up to a second old.
 func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention {
 	own := &snapshot{census: &census{}}
-	s.snapshot(time.Second).eachItem(&c, func(it *item) {
-		if slices.Contains(objects, it.object) {
-			own.items = append(own.items, *it)
+	last := s.snapshot(time.Second)
+	for _, items := range [][]item{last.items, last.found} {
+		for i := range items {
+			if slices.Contains(objects, items[i].object) {
+				it := items[i]
+				it.summedUpFor = nil
+				own.items = append(own.items, it)
+			}
 		}
-	})
+	}
 	return own.attention(&c)
 }

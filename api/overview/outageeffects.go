@@ -1,12 +1,10 @@
 package overview
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
-	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
@@ -14,82 +12,41 @@ import (
 // chain is read an epoch later.
 const recoveryEpochs = beacon.SettlingEpochs + 1
 
-// reportDelay is how long the report of a new leader can take to reach this node.
-const reportDelay = 3 * reportInterval
+// outageGap is the longest time between two sightings of one outage.
+const outageGap = 3 * reportInterval
 
-// Controller returns the leader's part of the reports. It tells the members how long the cluster had no leader, which those that
-// were stopped have not seen.
-func (r *Reports) Controller() node.Controller {
-	return node.ControllerFunc("reports", func(ctx context.Context, s *node.Session) error {
-		from, to := s.WithoutLeader()
-		r.withoutLeader.Store(&beacon.Span{From: from, To: to})
-		<-ctx.Done()
-		return nil
-	})
-}
+// lastOutage is the last period in which this node had no working leader. The node may only have been cut off, or have just started.
+type lastOutage struct{ from, to time.Time }
 
-// outages remembers when the cluster could not sign.
-type outages struct {
-	// seen is the last period in which this node has reported an outage, even if only because it had just started.
-	seen beacon.Span
-	// long is the last outage, as seen by this node or a leader, that can have cost a working pod the duties of an epoch.
-	long beacon.Span
-}
-
-func isRecent(outage beacon.Span, now time.Time, epoch time.Duration) bool {
-	return now.Before(outage.To.Add(recoveryEpochs * epoch))
+func (o *lastOutage) isRecent(now time.Time, epoch time.Duration) bool {
+	return now.Before(o.to.Add(recoveryEpochs * epoch))
 }
 
 // explain keeps the items that follow from an outage from sending the operator to pods. During the outage, its own item stands for
-// them. Afterwards they are listed, because the pods may be at fault after all, but with the advice to wait.
-func (o *outages) explain(s *snapshot, epoch time.Duration) {
-	o.learn(s, epoch)
-	switch {
-	case s.outageItem() != nil:
-		s.items = slices.DeleteFunc(s.items, func(it item) bool { return it.followsFrom(o.seen) })
-	case isRecent(o.long, s.at, epoch):
-		s.adviseToWait(o.long, epoch)
-	case s.at.Sub(o.seen.To) < reportDelay:
-		s.adviseToWait(o.seen, epoch)
-	}
-}
-
-func (o *outages) learn(s *snapshot, epoch time.Duration) {
+// them. Afterwards they name the outage first, but keep their advice, because the pod may be at fault after all.
+func (o *lastOutage) explain(s *snapshot, epoch time.Duration) {
 	if it := s.outageItem(); it != nil {
-		if s.at.Sub(o.seen.To) > reportDelay {
-			o.seen.From = it.since
+		if s.at.Sub(o.to) > outageGap {
+			o.from = it.since
 		}
-		o.seen.To = s.at
-	}
-	o.keepIfLong(o.seen, epoch)
-	for _, r := range s.reports {
-		o.keepIfLong(r.WithoutLeader, epoch)
-	}
-}
-
-func (o *outages) keepIfLong(outage beacon.Span, epoch time.Duration) {
-	isLong := outage.To.Sub(outage.From) >= max(epoch/2, 2*electionGrace)
-	if !isLong || !outage.To.After(o.long.To) {
+		o.to = s.at
+		s.items = slices.DeleteFunc(s.items, func(it item) bool {
+			return o.mayExplain(&it) || (it.kind == attention.SigningFailed && !it.since.Before(o.from))
+		})
 		return
 	}
-	if isRecent(o.long, outage.From, epoch) && o.long.From.Before(outage.From) {
-		outage.From = o.long.From // The pods have not recovered in between.
+	if !o.isRecent(s.at, epoch) {
+		return
 	}
-	o.long = outage
-}
-
-// followsFrom reports whether the item says that a pod does not sign, and has not said so before the outage.
-func (it *item) followsFrom(outage beacon.Span) bool {
-	blamesPod := slices.Contains(blamingPods, it.kind) || it.kind == attention.SigningFailed
-	return blamesPod && !it.since.Before(outage.From)
-}
-
-func (s *snapshot) adviseToWait(outage beacon.Span, epoch time.Duration) {
 	for i := range s.items {
-		if it := &s.items[i]; it.followsFrom(outage) {
-			it.action = "The cluster itself could not sign until " + timeText(outage.To) + ". Working pods recover without a restart: " +
-				"check the pods only if this lasts beyond " + timeText(outage.To.Add(recoveryEpochs*epoch)) + "."
-			it.command = ""
+		if it := &s.items[i]; o.mayExplain(it) {
+			it.action = "This node had no working leader until " + timeText(o.to) + ". A pod that only lacked the remote signer " +
+				"recovers without a restart. For any other cause: " + it.action
 		}
 	}
+}
+
+// mayExplain reports whether the item says that a pod does not attest, and has not said so before the outage.
+func (o *lastOutage) mayExplain(it *item) bool {
+	return slices.Contains(blamingPods, it.kind) && !it.since.Before(o.from)
 }

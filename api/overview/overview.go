@@ -60,7 +60,7 @@ type Service struct {
 	last       *snapshot
 	history    history
 	silence    silence
-	outages    outages
+	outage     lastOutage
 	recipients beacon.RecipientChanges
 	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
 	// problem if the replicated state does not say when it began.
@@ -166,7 +166,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.standstillItems(view), next.resetItems(),
 	)
 	next.items = s.due(now, next.withoutEffects(view, next.sourceWait.replace(items)))
-	s.outages.explain(next, s.cfg.Epoch)
+	s.outage.explain(next, s.cfg.Epoch)
 	next.blameCluster(s.cfg.Epoch)
 	next.blameKubernetes()
 	s.last = next

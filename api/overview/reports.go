@@ -45,8 +45,6 @@ type Report struct {
 	CannotDial []string `json:"cannotDial,omitempty"`
 	// SuspectClocks has the IDs of the voters whose clocks may be wrong, and how far each is ahead of this member's clock.
 	SuspectClocks map[string]time.Duration `json:"suspectClocks,omitempty"`
-	// WithoutLeader is the gap before this member last became the leader. [Reports] fills it in.
-	WithoutLeader beacon.Span `json:"withoutLeader,omitzero"`
 	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature level as far as it could.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Failing maps the name of each failing readiness check to its detail.
@@ -124,8 +122,6 @@ type Reports struct {
 	members http.RoundTripper
 	last    atomic.Pointer[map[string]received]
 	oneWay  oneWayLinks
-	// withoutLeader is nil until this node has led.
-	withoutLeader atomic.Pointer[beacon.Span]
 	// collected is called each time that all members have been asked for their reports.
 	collected func()
 	// watchSignIn keeps signIn up to date. Both can be nil.
@@ -157,9 +153,6 @@ func (r *Reports) own() Report {
 		report.SignIn = r.signIn.Report()
 	}
 	report.CannotDial = r.oneWay.members()
-	if gap := r.withoutLeader.Load(); gap != nil {
-		report.WithoutLeader = *gap
-	}
 	now := time.Now().UTC()
 	report.Runs = mergeRuns(r.all(), now)
 	if report.Signer {

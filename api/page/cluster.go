@@ -29,6 +29,8 @@ func memberStatus(state wire.MemberState) status {
 	return cmp.Or(memberStatuses[state], status{"wait", "Unknown"})
 }
 
+func (v *visit) OneAddress() bool { return v.cfg.OneAddress }
+
 // OtherNodes returns the addresses of the other members by name, so that the page can link to them if this node fails.
 func (v *visit) OtherNodes() map[string]string {
 	others := make(map[string]string)

@@ -32,6 +32,8 @@ type Config struct {
 	TokenHint string
 	// WithoutClouds hides logical clouds.
 	WithoutClouds bool
+	// OneAddress is set if browsers reach all nodes at one address, and none at its own.
+	OneAddress bool
 }
 
 // Service has the handlers of the page.

@@ -74,6 +74,9 @@ func (v *visit) needsOfPods(fullName string, pods []pod) attentionRows {
 	pauses := []*fsmpb.PauseTarget{fsm.ParseTarget("pod " + fullName)}
 	for _, p := range pods {
 		objects = append(objects, p.GetUid())
+		if p.holding.PoolPod != nil { // The chain does not say which pod has missed a shared key's duties.
+			objects = append(objects, v.state.PoolName(p.pool()))
+		}
 		pauses = append(pauses, fsm.TargetsOfPod(p.Pod, v.state.PoolName(p.pool()))...)
 	}
 	return v.needsOf(objects, pauses)

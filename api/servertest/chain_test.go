@@ -84,6 +84,7 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 		require.Equal(h, "Pool default missed 2 blocks for one reason, the last in slot 1", items[1].Title)
 		ofNamespace := h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).Attention
 		require.Equal(h, 3, ofNamespace.Total, "a caller who cannot see the pool's item gets those of the pods")
+		require.Contains(h, h.pageWords("/ui/pod?open=default/a"), "Check that its validator client runs", "the pod's own page has its item")
 		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
 	})
 }

@@ -1,9 +1,7 @@
 package servertest
 
 import (
-	"encoding/json"
 	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,31 +9,21 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/overview"
-	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
 const mainnetEpoch = 384 * time.Second
 
-// withAttestingPod starts in epoch 100, in which a pod attests. It returns the pod's keys, and the report of member b.
-func (h *harness) withAttestingPod() (sign func(epoch uint64), ofB *atomic.Pointer[overview.Report]) {
+// withAttestingPod starts in epoch 100, in which a pod attests.
+func (h *harness) withAttestingPod() (sign func(epoch uint64)) {
 	keys := h.remoteKeys("web", "u1", 2)
 	sign = func(epoch uint64) { h.signed(keys, epoch*32) }
 	sign(100)
-	ofB = &atomic.Pointer[overview.Report]{}
-	ofB.Store(&overview.Report{ID: "node-b"})
-	others := inProcess(func(w http.ResponseWriter, r *http.Request) {
-		if r.Host == "b:7500" {
-			_ = json.NewEncoder(w).Encode(ofB.Load())
-		} else {
-			http.NotFound(w, r)
-		}
-	})
-	reports := overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a", Signer: true} }, others)
+	reports := overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a", Signer: true} }, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
 		c.Overview = overview.Config{Reports: reports, Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
 	})
 	h.collectReports()
-	return sign, ofB
+	return sign
 }
 
 func (h *harness) regainLeader() { h.node.follow("node-b", "https://b.example:7400") }
@@ -43,20 +31,20 @@ func (h *harness) regainLeader() { h.node.follow("node-b", "https://b.example:74
 func TestPodsAreNotBlamedForAnOutage(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		sign, _ := h.withAttestingPod()
+		sign := h.withAttestingPod()
 		h.node.follow("", "")
 		h.pass(5*mainnetEpoch + time.Second)
 		h.needs("no-leader")
 
 		h.regainLeader()
-		require.Contains(h, h.needs("duties-missed")[0].Action, "The cluster itself could not sign")
+		require.Contains(h, h.needs("duties-missed")[0].Action, "recovers without a restart")
 		sign(105)
 		h.pass(mainnetEpoch / 4)
 		h.needs("")
 	})
 }
 
-func TestPodThatDoesNotRecoverFromAnOutageIsBlamed(t *testing.T) {
+func TestOutageTakesNoAdviceAway(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withAttestingPod()
@@ -64,9 +52,12 @@ func TestPodThatDoesNotRecoverFromAnOutageIsBlamed(t *testing.T) {
 		h.pass(4 * mainnetEpoch)
 		h.regainLeader()
 		h.pass(2 * mainnetEpoch)
-		require.NotContains(h, h.needs("duties-missed")[0].Action, "validator client")
+		soon := h.needs("duties-missed")[0]
 		h.pass(mainnetEpoch + time.Second)
-		require.Contains(h, h.needs("duties-missed")[0].Action, "validator client")
+		later := h.needs("duties-missed")[0]
+		require.NotContains(h, later.Action, "no working leader")
+		require.Contains(h, soon.Action, "For any other cause: "+later.Action, "the pod may have failed by itself")
+		require.Equal(h, later.Command, soon.Command)
 	})
 }
 
@@ -79,19 +70,14 @@ func TestOutageDoesNotExcuseAnEarlierFailure(t *testing.T) {
 		h.pass(mainnetEpoch)
 		require.Contains(h, h.needs("no-leader duties-missed")[1].Action, "validator client")
 		h.regainLeader()
-		require.Contains(h, h.needs("duties-missed")[0].Action, "validator client")
+		require.NotContains(h, h.needs("duties-missed")[0].Action, "no working leader")
 	})
 }
 
-func TestNodeLearnsOfAnOutageFromTheLeader(t *testing.T) {
+func TestPageBehindOneAddressOffersNoAddressOfANode(t *testing.T) {
 	t.Parallel()
-	for length, advice := range map[time.Duration]string{time.Minute: "validator client", 3 * mainnetEpoch: "The cluster itself"} {
-		withFakeTime(t, func(h *harness) {
-			_, ofB := h.withAttestingPod()
-			h.pass(3*mainnetEpoch - time.Second)
-			ofB.Store(&overview.Report{ID: "node-b", WithoutLeader: beacon.Span{From: time.Now().Add(-length), To: time.Now()}})
-			h.pass(time.Minute)
-			require.Contains(h, h.needs("duties-missed")[0].Action, advice)
-		})
-	}
+	h := seeded(t, func(c *api.Config) { c.HTTP.ForwardToLeader = true })
+	page := h.pageWords("/ui/overview")
+	require.Contains(t, page, "Reload to reach another node")
+	require.NotContains(t, page, "Try another node")
 }

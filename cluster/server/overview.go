@@ -31,7 +31,6 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),
 	}
-	c.optionalControllers = append(c.optionalControllers, c.overview.Reports.Controller())
 	if d.Configured() {
 		c.overview.MaxFeeWei = d.MaxFee()
 		c.overview.KeyCost = d.KeyCost
