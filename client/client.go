@@ -73,8 +73,7 @@ type Transport interface {
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
-		_, transport, err := c.Connect()
-		return transport, err
+		return c.connectWithBypass()
 	})
 	if err == nil {
 		servers, err = c.parseServers()

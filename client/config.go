@@ -32,8 +32,8 @@ type Config struct {
 	// Dial opens the connections to the servers, for example through a tunnel. TLS runs over the connection that it returns.
 	// If Dial is nil, the client connects directly over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Proxy returns the HTTP or SOCKS proxy for an https server, or nil for none. TLS still ends at the server. If the proxy fails,
-	// or needs more than a second, the client also connects directly. By default it uses no proxy, whatever the environment says.
+	// Proxy returns the HTTP or SOCKS proxy for an https server, or nil for none. If the proxy fails, needs more than a second, or
+	// answers in the server's place, the client also connects directly. By default it uses no proxy, whatever the environment says.
 	Proxy func(server *url.URL) (*url.URL, error)
 	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The default is 3 s.
 	DialTimeout time.Duration
