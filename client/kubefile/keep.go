@@ -121,7 +121,7 @@ func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
 		return // This is another program.
 	}
 	merged.Args = append(merged.Args, addedArguments(old.Args[verb+1:])...)
-	if old.Command != before.Command { // She has given a path, or a wrapper with arguments of its own.
+	if old.Command != before.Command || verb > 0 { // She has given a path, or a wrapper with arguments of its own.
 		merged.Command = old.Command
 		merged.Args = slices.Concat(old.Args[:verb], merged.Args)
 	}

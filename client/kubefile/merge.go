@@ -51,6 +51,8 @@ type Merged struct {
 	// Taken lists the short context names that were not added, because unrelated entries already use them. The affected
 	// contexts appear in the Contexts field under their full names.
 	Taken []string
+	// OtherNamespaces has the cloud's namespace for each merged context that has kept another one.
+	OtherNamespaces map[string]string
 	// Current is the context that kubectl now uses. It can be empty.
 	Current string
 }
@@ -111,6 +113,9 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 			}
 		}
 		merged.Contexts = append(merged.Contexts, e.name)
+		if files.namespaceOf(e.name) != e.context.Namespace && e.context.Namespace != "" {
+			merged.noteOtherNamespace(e)
+		}
 	}
 	if len(taken) > 0 {
 		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s", ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
@@ -122,6 +127,13 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 	merged.Current = files.current()
 	merged.Files, err = files.save()
 	return merged, err
+}
+
+func (m *Merged) noteOtherNamespace(e entry) {
+	if m.OtherNamespaces == nil {
+		m.OtherNamespaces = map[string]string{}
+	}
+	m.OtherNamespaces[e.name] = e.context.Namespace
 }
 
 // entry is a kubeconfig context together with its cluster and its user. All three have the same name.
@@ -270,6 +282,15 @@ func update[T any](entries map[string]*T, name string, fresh *T, ours bool, merg
 		delete(entries, name)
 	}
 	entries[name] = merge(entries[name], fresh)
+}
+
+func (s fileSet) namespaceOf(name string) string {
+	for _, f := range s {
+		if found := f.config.Contexts[name]; found != nil {
+			return found.Namespace
+		}
+	}
+	return ""
 }
 
 func (s fileSet) hasContext(name string) bool {

@@ -136,6 +136,7 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 			return err
 		}
 		warnOfTakenNames(cmd, got.origin, merged.Taken)
+		f.noteOtherNamespaces(cmd, merged)
 		total.Contexts = append(total.Contexts, merged.Contexts...)
 		total.Files = slices.Compact(append(total.Files, merged.Files...))
 		total.Current = merged.Current
@@ -149,6 +150,16 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 		f.printMerged(cmd, paths, total)
 	}
 	return errors.Join(taken...)
+}
+
+// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether she or the cloud has changed the namespace.
+func (f *kubeconfigFlags) noteOtherNamespaces(cmd *cobra.Command, merged kubefile.Merged) {
+	for _, name := range merged.Contexts {
+		if namespace, differs := merged.OtherNamespaces[name]; differs && !f.Quiet {
+			printNotes(cmd, "context "+name+" keeps its namespace, but the cloud's is "+namespace+
+				"; to use that: kubectl config set-context NAME --namespace "+namespace)
+		}
+	}
 }
 
 func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged kubefile.Merged) {
