@@ -25,7 +25,8 @@ func hasValidatorData(view *fsm.View) bool {
 	hasNetwork := view.Meta().GetNetwork() != nil || hasAny(view.Accounts())
 	hasKeys := view.Secret(fsm.SecretSeed) != nil || hasAny(view.Keys(nil))
 	wantsKeys := hasAny(view.Pools()) || hasAny(view.Requests())
-	return hasNetwork || hasKeys || wantsKeys
+	hadKeys := len(view.Meta().GetRestore().GetFirstDiscardedImports()) > 0 // Their keystores may still sign.
+	return hasNetwork || hasKeys || wantsKeys || hadKeys
 }
 
 func hasAny[T any](list iter.Seq[T]) bool {

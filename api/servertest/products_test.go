@@ -10,7 +10,9 @@ import (
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
@@ -72,4 +74,19 @@ func TestCloudsThatAreTurnedOffRaiseNoItems(t *testing.T) {
 		h.change(withoutClouds)
 		h.needs("")
 	})
+}
+
+func TestRestoreThatDiscardsTheOnlyKeysStillConcernsValidators(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	kek, _ := kekOf(t, h, "a")
+	v := h.unsealed(kek)
+	h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
+	h.node.RaiseFeatureLevel()
+	_, file := h.snapshot(v, "/v1/snapshot")
+	require.True(t, h.overview().Unused.Validators)
+	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}}})
+	require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+	require.False(t, read[wire.Restore](t, h.get("/v1/restore")).Unused.Validators)
 }
