@@ -132,7 +132,8 @@ func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []strin
 
 func (r *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
 	for holder := range r.holders {
-		if !hasAddress(holder) && !v.IsSuspended("", holder.Subject) {
+		lacksAddress := holder.Email == "" || sameAddress(holder.Email, holder.Subject)
+		if lacksAddress && !v.IsSuspended("", holder.Subject) {
 			return true
 		}
 	}

@@ -56,7 +56,7 @@ func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 		if subject == "" || ageOf(a) >= addressMemory {
 			continue
 		}
-		if name := a.GetCaller().GetName(); name != subject && strings.Contains(name, "@") {
+		if strings.Contains(a.GetCaller().GetName(), "@") {
 			return true, true
 		}
 		hasPeople = true
@@ -80,10 +80,5 @@ func (s *Service) holdersLackAddresses(ctx context.Context, view *fsm.View) bool
 		all = append(all, holders...)
 		return nil
 	})
-	return len(all) > 0 && !slices.ContainsFunc(all, hasAddress)
-}
-
-// hasAddress does not count an address that was only taken from the subject.
-func hasAddress(holder controller.Person) bool {
-	return holder.Email != "" && !sameAddress(holder.Email, holder.Subject)
+	return len(all) > 0 && !slices.ContainsFunc(all, func(holder controller.Person) bool { return holder.Email != "" })
 }

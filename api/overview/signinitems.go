@@ -64,7 +64,7 @@ var signInCauses = []signInCause{
 	},
 	{
 		cause: signinhealth.AddressSuspended, title: "an address is suspended, and the identity provider gives none",
-		action: "Repair the provider's UserInfo. If it never works, replace each suspended address: " +
+		action: "Repair the provider's UserInfo, and sign in once. If it never works, replace each suspended address: " +
 			"run keysteward people suspend --subject SUBJECT, then keysteward people resume ADDRESS.",
 		command: "keysteward people list",
 	},

@@ -79,12 +79,25 @@ func (s *Service) checkDiscovery(ctx context.Context) bool {
 	switch {
 	case err == nil:
 		p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
-	case s.missedCheck && ctx.Err() == nil:
+	case s.missedCheck && !p.worksDespite(ctx, err) && ctx.Err() == nil:
 		_ = p.failDiscovery(err)
 		p.forgetEndpoints() // People then read whom to ask, instead of their browser's error.
 	}
 	s.missedCheck = err != nil
 	return err == nil
+}
+
+// worksDespite reports whether people can still sign in with the remembered endpoints, although the configuration is unavailable.
+func (p *provider) worksDespite(ctx context.Context, failure error) bool {
+	if _, differs := errors.AsType[*oidc.IssuerMismatchError](failure); differs {
+		return false
+	}
+	_, client, err := p.discover(ctx)
+	if err != nil {
+		return false
+	}
+	found := p.tryInventedCode(ctx, client)
+	return found == nil || found.cause != signinhealth.ExchangeFails
 }
 
 // checkExchange runs only during a failure, because each invented code leaves an error in the provider's log.

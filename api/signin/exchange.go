@@ -35,9 +35,10 @@ func (r rejection) isOfClient() bool {
 	return !r.isOfGrant() && (namesClient || r.status == http.StatusUnauthorized)
 }
 
+// isOutage does not count the status 500, with which a provider may answer any code that it does not know.
 func (r rejection) isOutage() bool {
-	overloaded := r.status == http.StatusTooManyRequests || r.status >= http.StatusInternalServerError
-	speaksOAuth := r.code != "" || r.status == http.StatusBadRequest
+	overloaded := r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError
+	speaksOAuth := r.code != "" || r.status == http.StatusBadRequest || r.status == http.StatusInternalServerError
 	return !r.isOfClient() && (overloaded || !speaksOAuth)
 }
 
@@ -96,19 +97,25 @@ func (p *provider) tryInventedCode(ctx context.Context, client *oauth2.Config) *
 }
 
 // requestTokens sends the secret in the header, and then in the form. Package oauth2 can do that too, but it drops the first answer.
+// Once the provider has accepted one way, its rejection of the other says nothing, and is left out.
 func (p *provider) requestTokens(ctx context.Context, client *oauth2.Config, code, verifier string) (*oauth2.Token, rejections) {
 	basic := url.QueryEscape(client.ClientID) + ":" + url.QueryEscape(client.ClientSecret)
 	secrets := outside.Secrets{client.ClientSecret, base64.StdEncoding.EncodeToString([]byte(basic)), code}
 	var rejected rejections
+	accepted := p.acceptedStyle.Load()
 	for _, style := range []oauth2.AuthStyle{oauth2.AuthStyleInHeader, oauth2.AuthStyleInParams} {
 		client.Endpoint.AuthStyle = style
 		tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(verifier))
 		if err == nil {
+			p.acceptedStyle.Store(style)
 			return tokens, nil
 		}
-		rejected = append(rejected, newRejection(err, secrets))
+		r := newRejection(err, secrets)
 		if failed, ok := errors.AsType[*url.Error](err); ok && failed.Timeout() {
-			break
+			return nil, append(rejected, r)
+		}
+		if accepted == nil || accepted == style {
+			rejected = append(rejected, r)
 		}
 	}
 	return nil, rejected

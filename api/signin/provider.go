@@ -56,9 +56,11 @@ type provider struct {
 	err        error
 	until      time.Time
 
+	// acceptedStyle holds the [oauth2.AuthStyle] of the last successful exchange.
+	acceptedStyle atomic.Value
 	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token lacked.
 	userInfoHasAddresses atomic.Bool
-	// userInfoIsOptional is set once a person has signed in at this node although UserInfo had failed.
+	// userInfoIsOptional is set once a sign-in at this node has done without UserInfo.
 	userInfoIsOptional atomic.Bool
 }
 
@@ -128,8 +130,12 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	if token.Claims(&id.claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
 		return nil, errors.New("invalid ID token: wrong nonce or no subject")
 	}
+	if id.hasEmail() {
+		p.health.Pass(signinhealth.AddressSuspended)
+	}
 	hasAllClaims := id.hasEmail() && id.hasGroups()
 	if hasAllClaims || discovered.UserInfoEndpoint() == "" {
+		p.userInfoIsOptional.Store(true)
 		p.health.Pass(signinhealth.UserInfoFails)
 		return id, nil
 	}

@@ -59,7 +59,7 @@ func suspendsAnAddress(v *fsm.View) bool {
 // mayLackClouds reports whether some cloud names people by a claim that the provider has left out, or has failed to give.
 func (id *identity) mayLackClouds(v *fsm.View) bool {
 	failed := id.userInfoFailure != ""
-	lacksGroups := !id.hasGroups() && (failed || id.omitsGroups())
+	lacksGroups := (!id.hasGroups() && failed) || (id.omitsGroups() && len(id.user().Groups) == 0)
 	lacksAddress := !id.hasEmail() && failed
 	if !lacksGroups && !lacksAddress {
 		return false
