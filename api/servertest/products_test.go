@@ -42,7 +42,7 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 			require.Empty(t, h.overview().Outage)
 			h.node.follow("", "")
 			require.Empty(t, h.overview().Outage, "an election is no outage")
-			time.Sleep(10 * time.Second)
+			h.pass(10 * time.Second)
 			require.Equal(t, "No leader: "+headline, h.overview().Outage)
 
 			silent := inProcess(func(http.ResponseWriter, *http.Request) {})
@@ -50,7 +50,7 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 				c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a"} }, silent)
 			})
 			h.collectReports()
-			time.Sleep(10 * time.Second)
+			h.pass(10 * time.Second)
 			require.Equal(t, "No majority: "+headline, h.overview().Outage)
 		})
 	}

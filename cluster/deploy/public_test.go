@@ -167,7 +167,8 @@ func (a *api) testNewPublicName(t *testing.T) {
 		jobs, err := a.admin.BatchV1().Jobs(in).List(t.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=" + component})
 		require.NoError(t, err)
 		require.Len(t, jobs.Items, 1)
-		args := append(jobs.Items[0].Spec.Template.Spec.Containers[0].Args, "--kubernetes="+a.cluster.AdminKubeconfig)
+		args := jobs.Items[0].Spec.Template.Spec.Containers[0].Args
+		args = append(args, "--kubernetes="+a.cluster.AdminKubeconfig)
 		out, err := run(t, nil, programs.Path(t, "keysteward"), args...)
 		require.NoError(t, err, out)
 	}

@@ -68,7 +68,7 @@ func newMachine(t *testing.T, cluster *kubetest.Cluster, publicCAs string) *mach
 		t: t, admin: cluster.Admin, api: api, dir: t.TempDir(), publicCAs: publicCAs,
 		addresses: map[string]string{}, running: map[string]*exec.Cmd{},
 	}
-	subnet := fmt.Sprintf("127.%d.%d.", 1+rand.N(254), rand.N(256)) //nolint:gosec // It only keeps concurrent runs apart.
+	subnet := fmt.Sprintf("127.%d.%d.", 1+rand.N(254), rand.N(256))
 	for i, pod := range podNames {
 		m.addresses[pod] = fmt.Sprint(subnet, i+1)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 	authentication "k8s.io/api/authentication/v1"
@@ -16,11 +17,11 @@ import (
 // writeFiles returns a folder with the files of a pod, for [enterContainer].
 func (m *machine) writeFiles(spec *corev1.PodSpec) (root string) {
 	root = m.t.TempDir()
-	hosts := "127.0.0.1 localhost\n"
+	hosts := []string{"127.0.0.1 localhost\n"}
 	for pod, address := range m.addresses {
-		hosts += fmt.Sprintf("%s %s.keysteward-peers.keysteward.svc.cluster.local\n", address, pod)
+		hosts = append(hosts, fmt.Sprintf("%s %s.keysteward-peers.keysteward.svc.cluster.local\n", address, pod))
 	}
-	writeFile(m.t, root, "hosts", hosts)
+	writeFile(m.t, root, "hosts", strings.Join(hosts, ""))
 	writeFile(m.t, root, "nsswitch.conf", "hosts: files\n")
 
 	folders := map[string]map[string]string{"/var/run/secrets/kubernetes.io/serviceaccount": m.account(spec.ServiceAccountName)}
