@@ -107,7 +107,7 @@ func (p *Plan) read(ctx context.Context) (status wire.LogicalCloudStatus, err er
 	was := cloud.Spec
 	is := p.wanted.Spec
 	if IsLive(p.state) && was.Namespace != is.Namespace {
-		return status, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: create another cloud with another metadata.name, or %s",
+		return status, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: choose another metadata.name, or %s",
 			was.Namespace, is.Namespace, refusaltext.TerminateFirst)
 	}
 	return status, err

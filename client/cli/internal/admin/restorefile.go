@@ -262,7 +262,7 @@ func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name stri
 		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
 	}
 	return chosenBackup{
-		name: name, clusterID: b.ClusterID, size: b.Bytes, keys: b.ValidatorKeys, clouds: int64(b.Clouds),
+		name: name, clusterID: b.ClusterID, size: b.Bytes, keys: b.ValidatorKeys, clouds: b.Clouds,
 		origin: originText(b.Bytes, b.ClusterID, backup.IndexOf(name), b.MadeAt), keyCounts: format.Plural(b.ValidatorKeys, "key"),
 	}, nil
 }
