@@ -45,5 +45,5 @@ func (v *View) RetireCanceled(pubkey []byte) *fsmpb.Command {
 		c.Reason = RetiredOperator
 		c.Force = true
 	}
-	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
+	return fsmpb.NewCommand(c)
 }

@@ -40,7 +40,7 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 // bypassing the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if exitsAreLimited.holdsIn(v.Meta()) || c.GetMaxPerDay() > 0 {
-		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
+		return []*fsmpb.Command{fsmpb.NewCommand(c)}
 	}
 	return recordsOfExits(c)
 }

@@ -254,7 +254,7 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 		c.Reason = RetiredOperator
 		c.Force = true
 	}
-	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
+	return fsmpb.NewCommand(c)
 }
 
 // stopAfterFrontRun stops the account that paid for a key whose deposit was front-run. The attacker knew the key's secret

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -63,11 +62,8 @@ func command(session uint64, wall int64, body proto.Message) *fsmpb.Command {
 		Version: CommandVersion, Session: session, WallMs: wall,
 		Caller: &fsmpb.Caller{Name: "tester", Role: "admin"}, RequestId: "r",
 	}
-	fields := c.ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); f.Message() == body.ProtoReflect().Descriptor() {
-			c.ProtoReflect().Set(f, protoreflect.ValueOfMessage(body.ProtoReflect()))
-		}
+	if known, isBody := body.(fsmpb.Body); isBody {
+		c.Body = fsmpb.BodyOf(known)
 	}
 	return c
 }

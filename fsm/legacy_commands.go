@@ -51,7 +51,7 @@ func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 	var commands []*fsmpb.Command
 	for _, exit := range c.GetExits() {
 		record := &fsmpb.RecordAct{Action: ExitAction, Object: hexName(exit.GetPubkey()), Detail: exit.GetDetail()}
-		commands = append(commands, &fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}})
+		commands = append(commands, fsmpb.NewCommand(record))
 	}
 	return commands
 }

@@ -189,7 +189,7 @@ func TestWorkAndGroupOfAPodNeedTheirLevel(t *testing.T) {
 	failed := poolPod("s", "p", ready)
 	failed.Pod.Work = fsmpb.PoolPod_WORK_FAILED
 	failed.Pod.Group = "a"
-	require.ErrorIs(t, r.View().Accepts(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: failed}}), Refused(FeatureRefused))
+	require.ErrorIs(t, r.View().Accepts(fsmpb.NewCommand(failed)), Refused(FeatureRefused))
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
 	r.ok(failed)
 	records := r.View().Meta().GetNextAudit()

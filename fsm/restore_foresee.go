@@ -24,7 +24,7 @@ func (v *View) ForeseeRestore(
 	c := command(backup)
 	w := beginEntry(s.db, v.Meta().GetAppliedIndex()+1, v.Meta().GetAppliedTerm())
 	defer w.abort()
-	w.cmd = &fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: c}}
+	w.cmd = fsmpb.NewCommand(c)
 	if refusal := w.restores().rewind(c, backup, &entryTxn{txn: v.txn, meta: v.Meta()}); refusal != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotRestorable, refusal)
 	}

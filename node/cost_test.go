@@ -18,7 +18,7 @@ func BenchmarkProposed(b *testing.B) {
 	}
 	s := newSession(n, 7)
 	cmd := &fsmpb.Command{
-		RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: "a", Name: "b"}}},
+		RequestId: "r1", Body: fsmpb.BodyOf(&fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: "a", Name: "b"}}),
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -24,9 +24,9 @@ func TestNodeThatDiffersStops(t *testing.T) {
 		}
 		checkpoint := func(confirmed *fsmpb.Mark) {
 			t.Helper()
-			propose(&fsmpb.Command{Body: &fsmpb.Command_Checkpoint{Checkpoint: &fsmpb.Checkpoint{Confirmed: confirmed}}})
+			propose(fsmpb.NewCommand(&fsmpb.Checkpoint{Confirmed: confirmed}))
 		}
-		propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+		propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 		c.agree()
 		victim := c.others(lead)[0]
 		other := c.others(lead)[1]
@@ -57,7 +57,7 @@ func TestNodeThatDiffersStops(t *testing.T) {
 func tickOf(t *testing.T, session uint64) []byte {
 	t.Helper()
 	b, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{
-		Version: fsm.CommandVersion, Session: session, Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1}},
+		Version: fsm.CommandVersion, Session: session, Body: fsmpb.BodyOf(&fsmpb.Tick{ElapsedMs: 1}),
 	}}})
 	require.NoError(t, err)
 	return b

@@ -92,7 +92,7 @@ func TestLeadersTokenIsKnownAtOnce(t *testing.T) {
 		all := c.current(FreshnessPath)
 		hash := sha256.Sum256([]byte("secret"))
 		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Id: hex.EncodeToString(hash[:8]), Name: "new", Role: "viewer", Sha256: hash[:]}}
-		_, err := c.leader().Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: create}})
+		_, err := c.leader().Propose(t.Context(), fsmpb.NewCommand(create))
 		require.NoError(t, err)
 		for _, f := range all {
 			token, err := f.LeadersToken(t.Context(), hash)

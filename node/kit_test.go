@@ -186,9 +186,9 @@ func (c *testCluster) agree() {
 
 // write returns a command whose effect is visible in the state; see knows.
 func write(id string) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+	return fsmpb.NewCommand(&fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: id, RaftAddress: "127.0.0.1:1"},
-	}}}
+	})
 }
 
 // done proposes a write to the current leader until it is committed.

@@ -144,9 +144,9 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	_, _ = rand.Read(clusterID) // Read never fails.
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{
 		Version: fsm.CommandVersion, WallMs: n.wallClock.Timestamp().UnixMilli(),
-		Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{
+		Body: fsmpb.BodyOf(&fsmpb.BeginSession{
 			NodeId: n.ID(), NewClusterId: hex.EncodeToString(clusterID),
-		}},
+		}),
 	}}})
 	if err != nil {
 		return 0, fmt.Errorf("encode session: %w", err)

@@ -17,14 +17,14 @@ func TestCommandAboveTheLevelIsNotLogged(t *testing.T) {
 		c := newCluster(t, 1)
 		lead := c.leader()
 		confirm := func() *fsmpb.Command {
-			return &fsmpb.Command{Body: &fsmpb.Command_ConfirmToken{ConfirmToken: &fsmpb.ConfirmToken{Id: "none"}}}
+			return fsmpb.NewCommand(&fsmpb.ConfirmToken{Id: "none"})
 		}
 		before := lead.raft.LastIndex()
 		_, err := lead.Propose(t.Context(), confirm())
 		require.ErrorIs(t, err, fsm.Refused(fsm.FeatureRefused))
 		require.Equal(t, before, lead.raft.LastIndex(), "it was logged")
 		_, err = lead.Propose(t.Context(),
-			&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+			fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 		require.NoError(t, err)
 		_, err = lead.Propose(t.Context(), confirm())
 		require.ErrorIs(t, err, fsm.Refused(fsm.NotFound))

@@ -38,11 +38,11 @@ func TestLeaderOfAnotherNetworkOnlyKeepsTheClusterRunning(t *testing.T) {
 		}
 		record := func(chainID uint64) error {
 			set := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: chainID}}
-			return propose(&fsmpb.Command{Body: &fsmpb.Command_SetNetwork{SetNetwork: set}})
+			return propose(fsmpb.NewCommand(set))
 		}
-		spares := &fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: 1}}}
+		spares := fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 1})
 		raise := &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}
-		require.NoError(t, propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: raise}}))
+		require.NoError(t, propose(fsmpb.NewCommand(raise)))
 		eventually(t, "the controller starts", running.Load)
 
 		require.NoError(t, record(2))

@@ -48,9 +48,9 @@ func TestChecksOfALoneNode(t *testing.T) {
 func announce(t *testing.T, c *testCluster) {
 	t.Helper()
 	for _, m := range c.members {
-		cmd := &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: &fsmpb.Member{
+		cmd := fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
 			NodeId: m.ID(), Name: m.Name(), RaftAddress: m.address, ApiUrl: m.cfg.APIAdvertise,
-		}}}}
+		}})
 		eventually(t, "announce", func() bool {
 			_, err := c.leader().Propose(t.Context(), cmd)
 			return err == nil

@@ -28,20 +28,18 @@ func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err erro
 	was := view.Meta()
 	id := fmt.Sprintf("recovery-%d-%s", term, s.found.NodeID)
 	a := &applier{machine: s.machine, index: s.found.LastIndex, term: term, session: term, recovery: r}
-	a.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: s.found.NodeID}}})
+	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.found.NodeID}))
 	// Raise the level only as far as a restore needs. The rest is for the server, which knows --max-feature-level.
-	a.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}}})
+	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}))
 	sequence := uint32(0)
 	for part := range slices.Chunk(state.Bytes(), fsm.MaxStagePart) {
-		a.apply(&fsmpb.Command{
-			Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: part}},
-		})
+		a.apply(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: part}))
 		sequence++
 	}
-	a.apply(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	a.apply(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: id, Sha256: sum[:], Index: was.GetAppliedIndex(), ClusterId: was.GetClusterId(), Force: true,
 		MadeWallMs: max(0, s.found.LastAt.UnixMilli()),
-	}}})
+	}))
 	if a.err != nil {
 		return 0, fmt.Errorf("quarantine all keys: %w", a.err)
 	}

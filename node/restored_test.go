@@ -20,12 +20,12 @@ func (c *testCluster) restore(leader *member, data []byte) {
 	m := fsm.New()
 	require.NoError(c.t, m.Restore(bytes.NewReader(data)))
 	_, err := leader.Propose(c.t.Context(),
-		&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
+		fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
 	require.NoError(c.t, err)
-	_, err = leader.Propose(c.t.Context(), &fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	_, err = leader.Propose(c.t.Context(), fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: m.View().Meta().GetAppliedIndex(), ClusterId: m.View().Meta().GetClusterId(), Force: true,
 		Replaces: leader.View().Meta().GetClusterId(),
-	}}})
+	}))
 	require.NoError(c.t, err)
 }
 
@@ -43,7 +43,7 @@ func TestNewSessionAfterARestore(t *testing.T) {
 		c := newCluster(t, 3, func(m *member) { m.controllers = []Controller{controller} })
 		leader := c.leader()
 		_, err := leader.Propose(t.Context(),
-			&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+			fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 		require.NoError(t, err)
 		away := c.members[0]
 		if away == leader {
@@ -66,9 +66,9 @@ func TestNewSessionAfterARestore(t *testing.T) {
 			return s != nil && s != late && leader.View().Meta().GetSession() == s.Number()
 		})
 		require.Equal(t, term, leader.View().Meta().GetSession(), "of the same term")
-		_, err = late.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1}}})
+		_, err = late.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
 		require.ErrorIs(t, err, ErrNotLeader, "the session before is over")
-		_, err = leader.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1}}})
+		_, err = leader.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
 		require.NoError(t, err)
 		require.NoError(t, leader.Barrier(t.Context()))
 		require.Equal(t, uint64(0), <-started)

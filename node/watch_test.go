@@ -148,9 +148,9 @@ func TestCommandIsLoggedAndTraced(t *testing.T) {
 		leader := c.leader()
 		require.Empty(t, spans.Ended(), "what nobody asked for begins no trace")
 		ctx, request := tracer.Start(t.Context(), "request")
-		cmd := &fsmpb.Command{RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+		cmd := &fsmpb.Command{RequestId: "r1", Body: fsmpb.BodyOf(&fsmpb.Allocate{
 			Pod: &fsmpb.Pod{Namespace: "a", Name: "b", Uid: "u"}, Keys: 1,
-		}}}
+		})}
 		_, err := leader.Propose(ctx, cmd)
 		require.NoError(t, err)
 		require.NoError(t, leader.Barrier(ctx))
@@ -195,7 +195,7 @@ func TestSpanOfARefusal(t *testing.T) {
 		ctx := trace.ContextWithRemoteSpanContext(t.Context(), trace.NewSpanContext(trace.SpanContextConfig{
 			TraceID: trace.TraceID{1}, SpanID: trace.SpanID{1}, TraceFlags: trace.FlagsSampled,
 		}))
-		_, err := c.leader().Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: "geheim"}}})
+		_, err := c.leader().Propose(ctx, fsmpb.NewCommand(&fsmpb.RevokeToken{Id: "geheim"}))
 		var refusal *fsm.Refusal
 		require.ErrorAs(t, err, &refusal)
 		for _, s := range spans.Ended() {

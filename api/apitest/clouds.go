@@ -30,7 +30,7 @@ func (s CloudSecrets) PutCluster(
 	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
 	put.Object.GetCluster().Sealed = Mask(kubeconfig)
-	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
+	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)})
 	o, _ := value.(*fsmpb.Object)
 	return o, err
 }
@@ -40,7 +40,7 @@ func (s CloudSecrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
 	put.Object.GetProvider().Rsync.Sealed = Mask(config)
-	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}})
+	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)})
 	o, _ := value.(*fsmpb.Object)
 	return o, err
 }
@@ -60,21 +60,21 @@ func (CloudSecrets) CloudKey(_ context.Context, cloud *fsmpb.LogicalCloud) ([]by
 
 // InstallCloudKey stores the private key (PKCS#8, DER) for the present generation of a cloud.
 func (s *State) InstallCloudKey(cloud *fsmpb.LogicalCloud, pkcs8 []byte, commonName string) {
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallCloudKey{InstallCloudKey: &fsmpb.InstallCloudKey{
+	s.Must(fsmpb.NewCommand(&fsmpb.InstallCloudKey{
 		Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(), Generation: cloud.GetGeneration(),
 		Key: &fsmpb.CloudKey{Sealed: Mask(pkcs8), PublicKey: []byte{1}, Request: []byte{1}, CommonName: commonName},
-	}}})
+	}))
 }
 
 // RequestCertificate records that the leader is about to create a CSR.
 func (s *State) RequestCertificate(project, cloud, reference string) {
 	row := s.View().Certificate(project, cloud, reference)
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RequestCertificates{RequestCertificates: &fsmpb.RequestCertificates{
+	s.Must(fsmpb.NewCommand(&fsmpb.RequestCertificates{
 		Requests: []*fsmpb.CertificateRequest{{
 			Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound() + 1,
 			Name: "keysteward-" + reference,
 		}},
-	}}})
+	}))
 }
 
 // ObserveCertificate simulates the leader's report about a cloud's certificate or objects. reference selects the Kubernetes
@@ -91,9 +91,9 @@ func (s *State) ObserveCertificate(
 	for _, f := range change {
 		f(o)
 	}
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: &fsmpb.ObserveCertificates{
+	s.Must(fsmpb.NewCommand(&fsmpb.ObserveCertificates{
 		Observations: []*fsmpb.CertificateObservation{o},
-	}}})
+	}))
 }
 
 // NoClusters stands in for the leader's connections to Kubernetes clusters. No cluster is reachable through it.

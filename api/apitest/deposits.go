@@ -32,7 +32,7 @@ func (s *State) GenerateKeys(seed *validator.Seed) {
 		public := signingKey(seed, c.GetFirstIndex()+uint64(i)).PublicKey()
 		c.Pubkeys = append(c.Pubkeys, public[:])
 	}
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: c}})
+	s.Must(fsmpb.NewCommand(c))
 }
 
 func signingKey(seed *validator.Seed, index uint64) *validator.SecretKey {
@@ -45,9 +45,9 @@ func signingKey(seed *validator.Seed, index uint64) *validator.SecretKey {
 
 // SignDeposits signs every deposit that is planned.
 func (s *State) SignDeposits(seed *validator.Seed) {
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	s.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: ChainID, Address: Account[:], GenesisHash: BlockHash(0).Bytes()},
-	}}})
+	}))
 	view := s.View()
 	nonce := view.Account(ChainID, Account[:]).GetNextNonce()
 	c := &fsmpb.SignDeposits{ChainId: ChainID, Account: Account[:]}
@@ -64,7 +64,7 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 		})
 		nonce++
 	}
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: c}})
+	s.Must(fsmpb.NewCommand(c))
 }
 
 // ObserveDeposits reports the same kind of observation for all given deposits. Each deposit is in a block of its own.
@@ -76,17 +76,17 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 			Pubkey: d.GetPubkey(), Kind: kind, TxHash: d.GetAttempts()[0].GetTxHash(), BlockNumber: block, BlockHash: BlockHash(block).Bytes(),
 		})
 	}
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: c}})
+	s.Must(fsmpb.NewCommand(c))
 }
 
 // AdoptKey simulates finding an existing deposit on the chain for the key with the given index. Such a deposit was made
 // before the cluster got the seed.
 func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
 	public := signingKey(seed, index).PublicKey()
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{
+	s.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{
 		Search: &fsmpb.SeedSearch{ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: Account[:], NextIndex: index + 20, Done: true},
 		Found: []*fsmpb.FoundKey{{Pubkey: public[:], Index: index, Stake: &fsmpb.Stake{
 			TxHash: BlockHash(index).Bytes(), BlockNumber: 9, Credentials: make([]byte, 32), AmountGwei: validator.ActivationGwei,
 		}}},
-	}}})
+	}))
 }

@@ -43,15 +43,14 @@ func (s Sealer) ImportKeys(
 		public := secret.PublicKey()
 		c.Keys = append(c.Keys, &fsmpb.ImportedKey{Pubkey: public[:], Sealed: Mask(secret.Bytes())})
 	}
-	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}})
+	value, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(c)})
 	added, _ := value.(fsm.Imported)
 	return added, err
 }
 
 // InstallSeed proposes the fingerprint of a seed. Keys are still derived from s.Seed, not from the given seed.
 func (s Sealer) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
-	_, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_InstallSeed{
-		InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint()},
-	}})
+	install := &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint()}
+	_, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(install)})
 	return err
 }

@@ -97,7 +97,7 @@ func kubeconfigOfToken(c *httpserver.Call) (access.Object, error) {
 	t := c.Node().View().Token(c.Caller.Credential)
 	if t.GetCloud() == "" {
 		bind := &fsmpb.CreateToken{Bind: true, Token: &fsmpb.Token{Id: c.Caller.Credential, Cloud: names[0]}}
-		t, err = httpserver.ProposeFor[*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: bind}})
+		t, err = httpserver.ProposeFor[*fsmpb.Token](c, fsmpb.NewCommand(bind))
 		if err != nil {
 			return o, err
 		}

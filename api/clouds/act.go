@@ -24,9 +24,9 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 		}
 		idle, err := cloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(nothingToDo[action], cloudState(k)) })
 		if err == nil && idle == nil {
-			_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{
+			_, err = c.Propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
 				Project: names[0], Cloud: names[1], Action: action, KeepNamespace: keep, Key: s.secrets.NextKey(names[0], names[1], action),
-			}}})
+			}))
 		}
 		if err != nil {
 			return httpserver.Answer{}, err

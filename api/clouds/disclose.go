@@ -90,7 +90,7 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	for _, row := range got.rows {
 		d.References = append(d.References, row.GetReference())
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_DiscloseKubeconfig{DiscloseKubeconfig: d}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(d)); err != nil {
 		return kubeconfigState{}, err
 	}
 	now, err := decideKubeconfig(c.Node().View(), want, failpoint.Now())

@@ -112,7 +112,7 @@ func (r dryRun) try(ctx context.Context, cloud wire.DryRunCloud) (refusals []str
 		return refusals
 	}
 	act := &fsmpb.ActOnCloud{Project: cloud.Project, Cloud: cloud.Name, Action: dryRunActions[cloud.Action]}
-	if _, err := r.sandbox.Decide(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: act}}); err != nil {
+	if _, err := r.sandbox.Decide(fsmpb.NewCommand(act)); err != nil {
 		return []string{string(cloud.Action) + ": " + r.call.ProblemOf(err).Detail}
 	}
 	return nil
@@ -123,7 +123,7 @@ func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 	view := r.sandbox.View()
 	if view.Project(cloud.Project) == nil {
 		put := &fsmpb.PutObject{Object: projects.row(nil, &fsmpb.Metadata{Name: cloud.Project})}
-		_, err := r.sandbox.Decide(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: put}})
+		_, err := r.sandbox.Decide(fsmpb.NewCommand(put))
 		return err
 	}
 	if cloudState(view.Cloud(cloud.Project, cloud.Name)) != wire.CloudStateTerminating {
@@ -136,7 +136,7 @@ func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 			Project: cloud.Project, Cloud: cloud.Name, Reference: row.GetReference(), Generation: row.GetGeneration(),
 		})
 	}
-	_, err := r.sandbox.Decide(&fsmpb.Command{Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: removed}})
+	_, err := r.sandbox.Decide(fsmpb.NewCommand(removed))
 	return err
 }
 

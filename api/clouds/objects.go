@@ -179,9 +179,9 @@ func (k objects[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer,
 			return httpserver.Answer{}, err
 		}
 	}
-	kept, err := httpserver.ProposeFor[*fsmpb.Object](c, &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{
+	kept, err := httpserver.ProposeFor[*fsmpb.Object](c, fsmpb.NewCommand(&fsmpb.PutObject{
 		Object: o, Replace: replace && (!k.putCreates || k.exists(c)),
-	}}})
+	}))
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -245,7 +245,7 @@ func (k objects[P, W]) remove(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_DeleteObject{DeleteObject: &fsmpb.DeleteObject{
+	return c.Change(fsmpb.NewCommand(&fsmpb.DeleteObject{
 		Object: k.row(above, &fsmpb.Metadata{Name: name}),
-	}}})
+	}))
 }

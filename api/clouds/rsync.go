@@ -67,7 +67,7 @@ func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answ
 
 func (s *Service) storeProvider(c *httpserver.Call, put *fsmpb.PutObject, config *rsync.Config) (*fsmpb.Object, error) {
 	if config == nil {
-		return httpserver.ProposeFor[*fsmpb.Object](c, &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: put}})
+		return httpserver.ProposeFor[*fsmpb.Object](c, fsmpb.NewCommand(put))
 	}
 	put.GetObject().GetProvider().Rsync = &fsmpb.Rsync{Address: config.Address, EtcdEndpoints: config.EtcdEndpoints}
 	return httpserver.Await(c, func(ctx context.Context) (*fsmpb.Object, error) {

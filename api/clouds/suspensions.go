@@ -54,7 +54,7 @@ func setSuspension(c *httpserver.Call, p wire.Person, lift bool, subjects ...str
 	if c.Node().View().SuspensionsFollowThePerson() {
 		set.Subjects = subjects
 	}
-	return httpserver.ProposeFor[*fsmpb.Suspension](c, &fsmpb.Command{Body: &fsmpb.Command_SetSuspension{SetSuspension: set}})
+	return httpserver.ProposeFor[*fsmpb.Suspension](c, fsmpb.NewCommand(set))
 }
 
 func resume(c *httpserver.Call, p wire.Person) (httpserver.Answer, error) {

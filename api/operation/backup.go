@@ -70,9 +70,9 @@ func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 	if !c.Node().Status().IsLeader {
 		return nil
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{
+	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.RecordAct{
 		Action: "backup.make", Object: m.FileID, Detail: fmt.Sprintf("the state of index %d, with %d keys", m.Index, m.Counts.Keys),
-	}}}); err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
+	})); err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
 		return err
 	}
 	return nil

@@ -48,7 +48,7 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 				"if its record is wrong, first restart all members with the flags of the right network",
 			c.Node().Status().NodeID, fsm.DescribeNetwork(s.cfg.Network), fsm.DescribeNetwork(set.GetNetwork()))
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetNetwork{SetNetwork: set}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(set)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(networkOf(c.Node().View())), nil

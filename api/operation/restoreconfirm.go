@@ -23,7 +23,7 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		Number: uint64(body.Number), NoDeposits: body.NoDeposits, HoldDeposits: body.HoldDeposits, KeepFeeRecipients: body.KeepFeeRecipients,
 		WaitMs: uint64(s.restAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
-	cmd := &fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: confirmation}}
+	cmd := fsmpb.NewCommand(confirmation)
 	// A feature level that is too low must not show only after the wait for the chain.
 	if err := c.Node().View().Accepts(cmd); err != nil {
 		return httpserver.Answer{}, err
@@ -31,7 +31,7 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	if !c.Node().View().MayReplace() {
 		// Asking counts even if the confirmation is refused, because it may be waiting for a stuck transaction.
 		allow := &fsmpb.AllowReplacements{Number: uint64(body.Number)}
-		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_AllowReplacements{AllowReplacements: allow}}); err != nil {
+		if _, err := c.Propose(fsmpb.NewCommand(allow)); err != nil {
 			return httpserver.Answer{}, err
 		}
 	}

@@ -61,7 +61,7 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return answerToken(c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: token}}})
+	return answerToken(c, fsmpb.NewCommand(&fsmpb.CreateToken{Token: token}))
 }
 
 // expiryWallMs checks a requested expiry and converts it for a command. The zero time, which means no expiry, becomes 0.
@@ -91,7 +91,7 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 		return httpserver.Answer{}, err
 	}
 	extend := &fsmpb.ExtendTokens{Ids: body.IDs, ExpiresWallMs: expires}
-	tokens, err := httpserver.ProposeFor[[]*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_ExtendTokens{ExtendTokens: extend}})
+	tokens, err := httpserver.ProposeFor[[]*fsmpb.Token](c, fsmpb.NewCommand(extend))
 	var list wire.TokenList
 	for _, t := range tokens {
 		list.Tokens = append(list.Tokens, tokenOf(t))
@@ -122,7 +122,7 @@ func (s *Service) revokeToken(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+	return c.Change(fsmpb.NewCommand(&fsmpb.RevokeToken{Id: id}))
 }
 
 // confirmToken reactivates a token that a restore has suspended.
@@ -131,7 +131,7 @@ func (s *Service) confirmToken(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return answerToken(c, &fsmpb.Command{Body: &fsmpb.Command_ConfirmToken{ConfirmToken: &fsmpb.ConfirmToken{Id: id}}})
+	return answerToken(c, fsmpb.NewCommand(&fsmpb.ConfirmToken{Id: id}))
 }
 
 // answerToken proposes a command and answers with the stored token.

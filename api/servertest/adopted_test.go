@@ -29,7 +29,7 @@ func TestAdoptedKeyIsQuarantined(t *testing.T) {
 	require.Contains(t, k.RestsUntil, "confirm-stopped")
 
 	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleOperator, public.String(), k.Fence).Code)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	require.Equal(t, []string{public.String()}, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 1, "")).Keys)
 }

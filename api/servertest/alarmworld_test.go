@@ -88,13 +88,13 @@ func newImportingWorld(h *harness) *alarmWorld {
 	w.run(2)
 	for i := range uint64(simSlots) {
 		w.importKey(i)
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: simKey(i), Status: "active_ongoing", Index: i}},
-		}}})
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: simKey(i), Fence: w.node.View().Key(simKey(i)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 			CheckChain: true,
-		}}})
+		}))
 	}
 	w.run(4)
 	return w
@@ -108,9 +108,9 @@ func (w *alarmWorld) startClient() {
 }
 
 func (w *alarmWorld) importKey(i uint64) {
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	w.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Pool: "main", Keys: []*fsmpb.ImportedKey{{Pubkey: simKey(i), Sealed: []byte{0, 0, 0, 1, 1}}},
-	}}})
+	}))
 }
 
 func (w *alarmWorld) report() (r overview.Report) {
@@ -157,7 +157,7 @@ func (w *alarmWorld) publishGloas(days uint64) {
 func (w *alarmWorld) changePool(change func(*fsmpb.PoolSettings)) {
 	settings := proto.CloneOf(w.node.View().Pool("main").GetSettings())
 	change(settings)
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "main", Settings: settings}}})
+	w.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "main", Settings: settings}))
 }
 
 // noteClient reports what the signer knows of the validator client of pod a.
@@ -171,9 +171,9 @@ func (w *alarmWorld) noteClient(n signer.ClientNote) {
 }
 
 func (w *alarmWorld) setAddress(recipient [20]byte) {
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
+	w.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9, Copies: 1, FeeRecipient: recipient[:],
-	}}}})
+	}}))
 }
 
 // join adds a pod to the pool, which does all duties from now on.
@@ -183,9 +183,9 @@ func (w *alarmWorld) join(name string) {
 }
 
 func (w *alarmWorld) setPod(p *fsmpb.Pod, state fsmpb.PoolPod_State) {
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{
+	w.node.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
 		Pool: "main", Pod: &fsmpb.PoolPod{Pod: p, State: state, MaxKeys: simSlots},
-	}}})
+	}))
 }
 
 func (w *alarmWorld) configure(name string, value any) {
@@ -204,7 +204,7 @@ func (w *alarmWorld) run(epochs int) {
 	for range epochs * simSlots {
 		w.pass(simSlot)
 		w.slot++
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}}})
+		w.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}))
 		w.chain.change(w.doDuties)
 		w.See(read[wire.Attention](w.T, w.get("/v1/attention")))
 	}
@@ -243,7 +243,7 @@ func (w *alarmWorld) doDuties() {
 
 func (w *alarmWorld) sign(index uint64, r *fsmpb.SigningRequest) {
 	r.Signers = []*fsmpb.KeysOfPod{{Pod: w.pod, Pubkeys: [][]byte{simKey(index)}}}
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	w.node.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: w.slot, SlotsPerEpoch: simSlots, SlotMs: uint64(simSlot.Milliseconds()), Requests: []*fsmpb.SigningRequest{r},
-	}}})
+	}))
 }

@@ -177,12 +177,12 @@ func TestSupersededRequest(t *testing.T) {
 		require.Equal(t, http.StatusAccepted, w.Code, w.Body)
 		return read[wire.PendingAllocation](t, w)
 	}
-	p := supersededBy(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{Namespace: "default", Pod: "web-0"}}})
+	p := supersededBy(fsmpb.NewCommand(&fsmpb.Release{Namespace: "default", Pod: "web-0"}))
 	require.Contains(t, p.Reason.Detail, "the request was withdrawn")
 	require.Equal(t, []int{2, 0, 0, 0, 2}, counts(p))
-	p = supersededBy(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	p = supersededBy(fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-2"}, Keys: 2,
-	}}})
+	}))
 	require.Equal(t, "other-uid", p.Reason.Code)
 	require.Equal(t, "uid-1", p.PodUID)
 }

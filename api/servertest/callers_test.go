@@ -47,14 +47,14 @@ func (h *harness) state(name string, role access.Role, expires time.Time, namesp
 	if !expires.IsZero() {
 		x.ExpiresWallMs = expires.UnixMilli()
 	}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: x}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: x}))
 	return token
 }
 
 func (h *harness) revoke(token string) {
 	h.Helper()
 	id := idOfToken(token)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RevokeToken{Id: id}))
 }
 
 // podToken returns a token that fakePods knows by this name.

@@ -69,7 +69,7 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 		report := h.reporting()
 		chain := &beacon.Summary{Epoch: 9, Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}}}
 		for slot, name := range []string{"a", "b"} {

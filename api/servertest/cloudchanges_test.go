@@ -78,9 +78,9 @@ func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 	for code, ready := range map[string]bool{
 		"cluster-authority": false, "cluster-unreachable": false, "cluster-unauthorized": true, "": true,
 	} {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
 			Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: code},
-		}}})
+		}))
 		got := h.liveStatus().Clusters[0]
 		require.Equal(t, ready, got.Ready, code)
 		require.Equal(t, code, got.Reason.Code)

@@ -235,8 +235,8 @@ func (h *harness) limited(role access.Role, namespaces, projects []string) reque
 	h.Helper()
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: &fsmpb.Token{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{
 		Name: "limited", Role: string(role), Namespaces: namespaces, Projects: projects, Sha256: hash[:],
-	}}}})
+	}}))
 	return bearing(token)
 }

@@ -24,9 +24,9 @@ func TestKubeconfigDependsOnTheStateOfItsCluster(t *testing.T) {
 		"": {200, 0}, "cluster-unauthorized": {200, 0}, "cluster-unreachable": {200, 1}, "cluster-authority": {200, 1},
 		"other-cluster": {409, 0}, "login-refused": {409, 0}, "login-failed": {200, 1},
 	} {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
 			Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: code},
-		}}})
+		}))
 		for _, path := range []string{"/kubeconfig", "/kubeconfig?exec=true", "/cluster-references/r1/kubeconfig"} {
 			w := h.kubeconfigAt(path)
 			require.Equal(t, want.status, w.Code, code)
@@ -56,9 +56,9 @@ func TestPendingKubeconfigGivesTheSameReasonAsTheStatus(t *testing.T) {
 		require.Equal(t, cluster.Reason, (*cluster.Users)[0].Reason)
 	}
 
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
 		Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: "cluster-unreachable"},
-	}}})
+	}))
 	requireReason("cluster-unreachable")
 
 	h.observeCertificate("r1", sawNothing, because("cluster-unauthorized", "the token has expired"))
@@ -69,7 +69,7 @@ func TestKubeconfigWaitsUntilANewAddressWasTried(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	identify := &fsmpb.IdentifyCluster{Provider: "cp", Cluster: "one", Uid: "1"}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_IdentifyCluster{IdentifyCluster: identify}})
+	h.node.Must(fsmpb.NewCommand(identify))
 	form := goodForm("one")
 	form[1].content = strings.ReplaceAll(form[1].content, testServer, "https://new.example")
 	require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form).Code)

@@ -33,9 +33,9 @@ func (w *alarmWorld) moveKeyIn(agreed func() (beacon.Justified, error)) {
 		c.Validators.AgreedChain = func(context.Context) (beacon.Justified, error) { return agreed() }
 	})
 	w.importKey(movedKey)
-	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 		Pubkey: simKey(movedKey), Fence: w.node.View().Key(simKey(movedKey)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}}})
+	}))
 	w.run(1)
 }
 

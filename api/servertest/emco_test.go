@@ -18,7 +18,7 @@ import (
 func withEMCOLevel(t *testing.T) *harness {
 	t.Helper()
 	h := newHarness(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.withCloud()
 	return h
 }
@@ -26,7 +26,7 @@ func withEMCOLevel(t *testing.T) *harness {
 // withObjectsOfEMCO adds one object of each kind that only EMCO's files have.
 func (h *harness) withObjectsOfEMCO() {
 	h.Helper()
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.made("/v2/controllers", `{"metadata":{"name":"rsync"}}`)
 	h.made("/v2/clm-controllers", `{"metadata":{"name":"rsync"}}`)
 	h.made("/v2/dtc-controllers", `{"metadata":{"name":"rsync"}}`)
@@ -220,11 +220,7 @@ func TestDeleteWaitsForTermination(t *testing.T) {
 	} {
 		h := withEMCOLevel(t)
 		for _, name := range []string{"one", "two"} {
-			h.node.Must(&fsmpb.Command{
-				Body: &fsmpb.Command_ObserveCluster{
-					ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: name, Health: &fsmpb.ClusterHealth{}},
-				},
-			})
+			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{Provider: "cp", Cluster: name, Health: &fsmpb.ClusterHealth{}}))
 		}
 		h.ready()
 		h.act("terminate")

@@ -117,7 +117,7 @@ func TestEmptyValuesThatWouldGrantOrDeleteAreRefused(t *testing.T) {
 func TestEmptyListsThatMeanNoneAreAccepted(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.withCloud()
 	h.made("/v2/projects/p/logical-clouds", cloudWith+`"labels":{},"clusterRoles":[{"name":"edit","users":["jane"],"groups":[]}]}}`)
 	_, hash := access.NewToken()

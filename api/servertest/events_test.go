@@ -83,7 +83,7 @@ func (h *harness) history(options ...requestOption) []wire.Event {
 }
 
 func (h *harness) recordAct(action, object string) {
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{Action: action, Object: object}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RecordAct{Action: action, Object: object}))
 }
 
 func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
@@ -199,9 +199,9 @@ func TestDepositStepsHaveTimes(t *testing.T) {
 		return func() { h.node.ObserveDeposits(kind, h.node.View().Deposit(key)) }
 	}
 	replace := func() {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ReplaceDeposit{ReplaceDeposit: &fsmpb.ReplaceDeposit{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ReplaceDeposit{
 			Pubkey: key, Attempt: &fsmpb.Attempt{Nonce: 1, TxHash: make([]byte, 32), Raw: []byte{2}, FeeCapWei: 9, TipWei: 9},
-		}}})
+		}))
 	}
 	h.allocate("web", "u1", 1, "")
 	for i, step := range []func(){

@@ -187,7 +187,7 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 		require.Contains(h, h.needs("exit-overdue")[0].Action, "--print, and submit it elsewhere")
 
 		exiting := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_exiting"}}}
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: exiting}})
+		h.node.Must(fsmpb.NewCommand(exiting))
 		require.Equal(h, "included", state())
 		h.needs("")
 	})

@@ -15,7 +15,7 @@ import (
 
 func (h *harness) observeStatus(pubkey []byte, status string) {
 	observed := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: pubkey, Status: status}}}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: observed}})
+	h.node.Must(fsmpb.NewCommand(observed))
 }
 
 func TestSyncItemNamesItsKeyAndAsksOnlyForAMissingPod(t *testing.T) {

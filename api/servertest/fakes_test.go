@@ -105,9 +105,7 @@ func (n *fakeNode) follow(leaderID, api string) {
 }
 
 func (n *fakeNode) deposit(code, detail string) {
-	n.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{
-		SetDepositStatus: &fsmpb.SetDepositStatus{Code: code, Detail: detail},
-	}})
+	n.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: code, Detail: detail}))
 }
 
 var testSeed = sync.OnceValue(func() *validator.Seed {
@@ -149,9 +147,7 @@ func testPublicKey(index uint64) validator.PublicKey {
 }
 
 func (n *fakeNode) installSeed(fingerprint string) error {
-	_, err := n.Apply(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{
-		InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: fingerprint},
-	}})
+	_, err := n.Apply(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: fingerprint}))
 	return err
 }
 

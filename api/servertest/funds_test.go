@@ -26,13 +26,13 @@ func TestFundsAreShown(t *testing.T) {
 
 	h.allocate("web-0", "uid-1", 3, "")
 	h.node.generate()
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{
 		Code: "insufficient-funds", Detail: "96 ETH are missing",
 		Funds: &fsmpb.Funds{
 			ChainId: 1337, Account: apitest.Account[:], BalanceWei: "0", GasPriceWei: "2000000000", InFlightWei: "0",
 			Waiting: 3, WaitingWei: "96000000000000000001", MissingWei: "96000000000000000001", Block: 7, MaxPerDay: 5,
 		},
-	}}})
+	}))
 	h.node.sign()
 	p = read[wire.DepositPage](t, h.get("/v1/deposits"))
 	require.Equal(t, wire.Funds{
@@ -67,8 +67,8 @@ func TestPoolOnly(t *testing.T) {
 func TestSparesAreShown(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: 3}}})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: &fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 2)}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 3}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 2)}))
 	require.Equal(t, wire.Spares{Wanted: 3, Planned: 2}, read[wire.DepositPage](t, h.get("/v1/deposits")).Spares)
 	h.node.sign()
 	require.Equal(t, wire.Spares{Wanted: 3, OnTheirWay: 2}, read[wire.DepositPage](t, h.get("/v1/deposits")).Spares)

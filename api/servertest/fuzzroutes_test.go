@@ -53,9 +53,9 @@ func FuzzRoutes(f *testing.F) {
 		h := seeded(t, withPods(map[string]podtoken.Pod{"mine": {Namespace: "default", Name: "mine", UID: "u-2"}}))
 		h.tokens[access.RolePod] = podToken("mine")
 		h.tokens["limited"] = h.state("limited", access.RoleOperator, time.Time{}, "other")
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.Allocate{
 			Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "u-1"}, Keys: 1,
-		}}})
+		}))
 		h.withCloud()
 		h.ready()
 		h.node.proposed = nil

@@ -21,7 +21,7 @@ import (
 
 // checkingActivity gives the server a beacon node, and a wait after confirmations.
 func (h *harness) checkingActivity(beforeGenesis bool) {
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.change(func(c *api.Config) {
 		c.Validators.RestAfterProof = time.Hour
 		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
@@ -48,9 +48,9 @@ func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
 		h.imports(secret)
 		pubkey := secret.PublicKey()
 		history := &fsmpb.SigningHistory{Pubkey: pubkey[:], Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5}}
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: &fsmpb.ImportHistory{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ImportHistory{
 			Histories: []*fsmpb.SigningHistory{history},
-		}}})
+		}))
 	}
 	for name, c := range map[string]struct {
 		beforeGenesis bool

@@ -19,13 +19,13 @@ func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		keys := pubkeys(64, 1)
 		stake := &fsmpb.Stake{TxHash: make([]byte, 32), Credentials: make([]byte, 32)}
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{
 			Found: []*fsmpb.FoundKey{{Pubkey: keys[0], Index: 64, Stake: stake}},
-		}}})
+		}))
 		require.Contains(h, h.needs("keys-unconfirmed")[0].Text, "1 genesis validator")
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: keys, Reason: fsm.RetiredOperator, Detail: "another team", Force: true,
-		}}})
+		}))
 		h.observeStatus(keys[0], "active_slashed")
 		h.pass(time.Minute)
 		h.needs("")

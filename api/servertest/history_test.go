@@ -125,9 +125,9 @@ func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
 	a := h.held("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")
 	h.importHistory(historyFile(t, 40, a.Keys[0]), "")
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 		Pod: &fsmpb.Pod{Namespace: "default", Name: "remote-0", Uid: "uid-2"}, Keys: 1,
-	}}})
+	}))
 	require.Equal(t, wire.KeyStateHeld, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).State)
 	got := h.importHistory(historyFile(t, 50, a.Keys[0]), "")[0]
 	require.Equal(t, wire.HistoryResultRejected, got.Result)
@@ -159,20 +159,20 @@ func TestExportedHistoryOfRemoteKeysIsExact(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	pod := &fsmpb.Pod{Namespace: "default", Name: "remote-0", Uid: "uid-1"}
-	ask := &fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{Pod: pod, Keys: 1}}}
+	ask := fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1})
 	h.node.Must(ask)
 	h.node.finish()
 	keys := read[wire.KeyPage](t, h.get("/v1/keys?state=held")).Keys
 	require.Len(t, keys, 1)
 	public, err := validator.ParsePublicKey(keys[0].Pubkey)
 	require.NoError(t, err)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: 330, SlotsPerEpoch: 32,
 		Requests: []*fsmpb.SigningRequest{{
 			AttestationSlot: 329, Attestation: &fsmpb.SignedAttestation{Source: 8, Target: 10, SigningRoot: make([]byte, 32)},
 			Signers: []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: [][]byte{public[:]}}},
 		}},
-	}}})
+	}))
 	got := h.exportHistory(true, keys[0].Pubkey).Keys[0]
 	require.Nil(t, got.Block)
 	require.Equal(t, &signinghistory.Attestation{Source: 8, Target: 10, Root: make([]byte, 32)}, got.Attestation)

@@ -164,9 +164,9 @@ func TestExchangedImportedKeyIsNotDisclosed(t *testing.T) {
 	h := newHarness(t)
 	keys := foreign(t, 2)
 	public := keys[0].PublicKey()
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: public[:], Sealed: apitest.Mask(keys[1].Bytes())}},
-	}}})
+	}))
 	h.confirm(access.RoleOperator, public.String(), h.key(keys[0]).Fence)
 	_, recipient := newRecipient(t, wire.KEMX25519)
 	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient}, "")
@@ -273,7 +273,7 @@ func TestConfirmStopped(t *testing.T) {
 	require.Equal(t, "key.proof", last.GetAction())
 	require.Equal(t, pubkey, last.GetObject())
 	require.Equal(t, "the-operator", last.GetCaller().GetName())
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	require.Equal(t, wire.KeyStateFree, h.key(keys[0]).State)
 	require.Equal(t, wire.KeyStateResting, h.key(keys[1]).State)
 	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleOperator, pubkey, fence).Code, "a repeat adds nothing")
@@ -295,11 +295,11 @@ func TestKeyIsFoundByItsValidatorIndex(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	keys := h.held("web-0", "uid-1", 3).Keys
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{
 			{Pubkey: unhex(t, keys[0]), Status: "active_ongoing"}, {Pubkey: unhex(t, keys[1]), Status: "active_ongoing", Index: 7},
 		},
-	}}})
+	}))
 	found := read[wire.KeyPage](t, h.get("/v1/keys?validatorIndex=0")).Keys
 	require.Len(t, found, 1, "a key without a validator has no index")
 	require.Equal(t, keys[0], found[0].Pubkey)

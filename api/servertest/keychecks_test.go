@@ -73,7 +73,7 @@ func TestTopUpWarnsOfAnExitAPauseAndAHangingQueue(t *testing.T) {
 			}
 		})
 		exits := &fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{{Pubkey: unhex(h.T, key), Submit: true}}}
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_AllowExits{AllowExits: exits}})
+		h.node.Must(fsmpb.NewCommand(exits))
 		h.pause(`{"all":true}`)
 		topUp := fmt.Sprintf(`{"pubkey":%q,"kind":"top-up","amountGwei":1000000000}`, key)
 		preview := read[wire.StakePreview](h.T, h.admin(http.MethodPost, "/v1/stake-preview", topUp, http.StatusOK))

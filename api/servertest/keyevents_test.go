@@ -20,13 +20,13 @@ func (h *harness) reusedKey() string {
 	h.node.RaiseFeatureLevel()
 	former := h.held("former", "u-1", 1)
 	h.held("unrelated", "u-2", 1)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "default", Pod: "former", Fence: uint64(former.Fence), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "ann"},
-	}}})
+	}))
 	for range 3 {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.Allocate{
 			Pod: &fsmpb.Pod{Namespace: "default", Name: "present", Uid: "u-3"}, Keys: 1, Disclose: true,
-		}}})
+		}))
 	}
 	return former.Keys[0]
 }

@@ -382,5 +382,5 @@ func TestKubeconfigOfChangedCloud(t *testing.T) {
 }
 
 func actOn(action fsmpb.ActOnCloud_Action) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: action}}}
+	return fsmpb.NewCommand(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: action})
 }

@@ -44,7 +44,7 @@ func TestLease(t *testing.T) {
 		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0}, read[wire.Lease](t, w),
 			"without begin=true no lease begins")
 	}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	require.Equal(t, int64(240_000), status().LeaseEndsInMs)
 
 	requireProblem(t, h.lease("web-0", ""), 400, problem.InvalidField, "podUid")
@@ -62,7 +62,7 @@ func TestLease(t *testing.T) {
 		"keysteward release --confirm-stopped --namespace default --pod web-0 --pod-uid uid-1",
 	}}, status().Rest)
 	for range 4 {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	}
 	require.Equal(t, wire.ProofKind("lease_expired"), status().Proof.Kind)
 	require.Zero(t, status().LeaseEndsInMs)
@@ -81,12 +81,12 @@ func TestQuarantineOfDeletedPod(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withLeases)
 	a := h.held("web-0", "uid-1", 1)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 		KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
 			Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"}, Fence: uint64(a.Fence), Node: "m1", NodeUid: "m1-uid",
 			Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone", Detail: "it vanished",
 		}},
-	}}})
+	}))
 	got := read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
 	require.Equal(t, "m1", got.Node)
 	require.Equal(t, "pod-gone", got.Rest.Code)
@@ -101,12 +101,12 @@ func TestHolderOnUnreachableNode(t *testing.T) {
 	h := seeded(t)
 	a := h.held("web-0", "uid-1", 1)
 	see := func(code, detail string) wire.Allocation {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 			KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
 				Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"}, Fence: uint64(a.Fence), Node: "m1", NodeUid: "m1-uid",
 				Kind: fsmpb.PodObservation_KIND_SEEN, Code: code, Detail: detail,
 			}},
-		}}})
+		}))
 		return read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
 	}
 	got := see("node-unreachable", "m1 is not ready")

@@ -17,7 +17,7 @@ func TestSetNetworkMustAgreeWithTheLeadersFlags(t *testing.T) {
 	t.Parallel()
 	const path = "/v1/cluster/network"
 	h := seeded(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.admin(http.MethodPut, path, `{"chainId":5}`, http.StatusOK)
 	h.change(func(c *api.Config) {
 		c.Operation.Network = &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: bytes.Repeat([]byte{0x11}, 32)}
@@ -40,7 +40,7 @@ func TestGenesisTimeMustBeOneThatTheLeaderKnows(t *testing.T) {
 		c.Operation.Network = &fsmpb.Network{GenesisTime: 100}
 		c.Operation.GenesisAnswers = func(seconds uint64) int { return map[uint64]int{200: 1}[seconds] }
 	})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.admin(http.MethodPut, path, `{"genesisTime":300}`, http.StatusConflict)
 	h.admin(http.MethodPut, path, `{"genesisTime":100}`, http.StatusOK)
 	require.Contains(t, h.admin(http.MethodPut, path, `{"genesisTime":200}`, http.StatusOK).Body.String(), `"genesisTime":200`)

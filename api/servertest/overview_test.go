@@ -49,7 +49,7 @@ func (h *harness) setFunds(code string, f *fsmpb.Funds) {
 	f.Account = apitest.Account[:]
 	f.ChainId = apitest.ChainID
 	f.GasPriceWei = "1"
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{Code: code, Funds: f}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: code, Funds: f}))
 }
 
 func TestOverviewOfKeysAndMoney(t *testing.T) {
@@ -96,9 +96,9 @@ func TestAttentionToDeposits(t *testing.T) {
 		h.node.finish()
 		h.node.deposit("", "")
 		h.needs("")
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 			ChainId: apitest.ChainID, Account: apitest.Account[:], Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 30},
-		}}})
+		}))
 		h.needs("deposits-stopped")
 
 		empty := newHarness(h.T)
@@ -127,11 +127,7 @@ func TestAttentionToKeys(t *testing.T) {
 		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1",
 			h.needs("quarantine-unproven")[0].Command)
 		h.node.AdoptKey(testSeed(), 9)
-		h.node.Must(&fsmpb.Command{
-			Body: &fsmpb.Command_RetireKeys{
-				RetireKeys: &fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true},
-			},
-		})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true}))
 		h.pass(2 * time.Minute) // the allocation has changed
 		h.needs("validator-slashed quarantine-unproven keys-unconfirmed")
 		h.needs("validator-slashed quarantine-unproven", own)
@@ -162,9 +158,7 @@ func TestAttentionToClouds(t *testing.T) {
 		for cluster, health := range map[string]*fsmpb.ClusterHealth{
 			"one": {Code: "unreachable"}, "two": {ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()},
 		} {
-			h.node.Must(&fsmpb.Command{
-				Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}},
-			})
+			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}))
 		}
 		h.pass(time.Minute)
 		h.needs("kubernetes-credential cloud-failed kubernetes-cluster")
@@ -234,11 +228,11 @@ func TestAttentionToStakes(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.held("web", "u1", 2)
 		keys := pubkeys(0, 2)
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: keys[0], Status: "active_slashed"}},
-		}}})
+		}))
 		h.needs("validator-slashed", h.limited(access.RoleViewer, []string{"default"}, nil)) // before finality
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: fsm.RetiredSlashed}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: fsm.RetiredSlashed}))
 		require.Len(h, h.needs("validator-slashed"), 1)
 		h.pass(25 * time.Hour)
 		h.node.Must(h.node.View().RetireFrontRun(keys[1], "another owner"))
@@ -286,7 +280,7 @@ func TestValidatorsAreCountedByCredentials(t *testing.T) {
 		v := &fsmpb.Validator{Pubkey: unhex(t, keys[i]), Status: "active_ongoing", Credentials: c[:]}
 		observed.Validators = append(observed.Validators, v)
 	}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: observed}})
+	h.node.Must(fsmpb.NewCommand(observed))
 	require.Equal(t, wire.CredentialCounts{
 		Kinds:     map[string]int64{"0x00": 1, "0x01": 1, "0x02": 1},
 		Addresses: []wire.AddressCount{{Address: validator.FormatAddress(owner), Keys: 2}},

@@ -159,9 +159,9 @@ func TestRefusedRequestOfTheEjectorNeedsAttention(t *testing.T) {
 		require.Len(h, h.needs("exit-refused"), 2)
 		require.Equal(h, http.StatusOK, request(access.RoleOperator, keys[0], 77))
 		require.Equal(h, keys[1], h.needs("exit-refused")[0].Object)
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, keys[1]), Status: "active_exiting"}},
-		}}})
+		}))
 		h.pass(5 * time.Second)
 		h.needs("")
 	})
@@ -172,9 +172,9 @@ func TestOwnerTakesOverNoRetiredKeyOfAnotherPool(t *testing.T) {
 	h := withPools(t)
 	secret := foreign(t, 1)[0]
 	h.imports(secret)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{unhex(t, h.key(secret).Pubkey)}, Reason: fsm.RetiredOperator, Force: true,
-	}}})
+	}))
 	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
 	recipient := h.seedStatus().Recipient
 	sealed, err := recipient.Seal(wire.ImportInfo("cluster-1"), plaintextOf(t, secret))

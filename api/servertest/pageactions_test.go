@@ -115,12 +115,12 @@ func TestPageResumesDeposits(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	address := []byte(strings.Repeat("\x07", 20))
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: 9, Address: address, GenesisHash: make([]byte, 32), NextNonce: 5},
-	}}})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+	}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 7},
-	}}})
+	}))
 	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", bearing(h.tokens[access.RoleOperator])))
 	require.NotEmpty(t, button)
 	require.Equal(t, http.StatusSeeOther, h.openDialog(button)("name=0x070707"))

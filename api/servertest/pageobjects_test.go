@@ -30,9 +30,9 @@ func (h *harness) pageWords(target string, options ...requestOption) string {
 
 func (h *harness) activate(key string, index uint64) {
 	h.Helper()
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_ongoing", Index: index, EffectiveBalanceGwei: 32e9}},
-	}}})
+	}))
 }
 
 func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {

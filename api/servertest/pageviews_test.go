@@ -100,15 +100,15 @@ func TestPageSearch(t *testing.T) {
 	free := h.held("gone", "uid-2", 1)
 	h.release("default", "gone", free.Fence, "")
 	held := h.node.View().Allocation("default", "teku")
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{{Pubkey: held.GetKeys()[1], Status: "active_ongoing", Index: 4711, EffectiveBalanceGwei: 32e9}},
-	}}})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{
+	}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 		KubernetesUid: "k",
 		Pods: []*fsmpb.PodObservation{
 			{Kind: fsmpb.PodObservation_KIND_SEEN, Pod: held.GetPod(), Fence: held.GetFence(), Node: "=Worker()"},
 		},
-	}}})
+	}))
 	key := a.Keys[1]
 	for _, q := range []string{
 		" TEKU ", "default/", "uid-1", "worker", "4711", "index:4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],

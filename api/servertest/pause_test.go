@@ -28,9 +28,9 @@ func (h *harness) pause(targets string, options ...requestOption) *responseRecor
 
 func (h *harness) signedElsewhere(pubkey string) {
 	key := unhex(h.T, pubkey)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: &fsmpb.ObserveActivity{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveActivity{
 		Epoch: 7, Active: []*fsmpb.ObserveActivity_Finding{{Pubkey: key, ProvenWallMs: h.node.View().Key(key).GetProvenWallMs()}},
-	}}})
+	}))
 }
 
 func TestPauseIsRecordedShownAndLimited(t *testing.T) {
@@ -96,7 +96,7 @@ func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, submit(""))
 	require.Equal(t, http.StatusSeeOther, submit("name="+a.Keys[0][:10]))
 	require.Equal(t, "quarantine", read[wire.PendingAllocation](t, h.post(keystores, "")).Reason.Code)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	require.NotZero(t, read[wire.Allocation](t, h.post(keystores, "")).Secrets)
 }
 
@@ -104,7 +104,7 @@ func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{fsm.PoolLevel, fsm.SafeguardLevel} {
 		h := withHistory(t)
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
 		key := h.held("files", "u1", 1).Keys[0]
 		_, recipient := newRecipient(t, wire.KEMX25519)
 		ask := func(pod string) *responseRecorder {
@@ -126,9 +126,9 @@ func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
 
 		h.node.onPropose = func(apply func() (any, error)) (any, error) {
 			h.node.onPropose = nil
-			defer h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+			defer h.node.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{
 				Targets: []*fsmpb.PauseTarget{fsm.AllTarget()}, Reason: "just after the command",
-			}}})
+			}))
 			return apply()
 		}
 		require.Equal(t, http.StatusAccepted, ask("files").Code)
@@ -168,14 +168,14 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := h.remoteKeys("web", "u1", 1).Keys[0]
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"*"}, External: true, WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9,
-	}}}})
+	}}))
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{
 		Token: &fsmpb.Token{Name: "lido", Role: "operator", Sha256: hash[:], Pools: []string{"lido"}},
-	}}})
+	}))
 	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["default/web"]}`} {
 		require.Equal(t, http.StatusForbidden, h.pause(targets, bearing(token)).Code, targets)
 	}
@@ -208,7 +208,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		const epoch = 384 * time.Second
 		began := time.Now()
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 		h.signed(h.remoteKeys("web", "u1", 2), 100*32)
 		h.remoteKeys("new", "u2", 1)
 		var own atomic.Pointer[overview.Report]
@@ -267,15 +267,15 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+		h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
 			Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: 2,
-		}}}})
+		}}))
 		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{Missed: []beacon.Proposal{{Slot: 1, At: time.Now()}}}}
 		for slot, name := range []string{"good", "isolated"} {
-			h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{Pool: "lido", Pod: &fsmpb.PoolPod{
+			h.node.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{Pool: "lido", Pod: &fsmpb.PoolPod{
 				Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, State: fsmpb.PoolPod_STATE_READY,
-			}}}})
+			}}))
 			report.Blocks = append(report.Blocks, shares.SignedBlock{Slot: uint64(slot), Namespace: "ns", Pod: name, UID: name})
 		}
 		results := &shares.Results{}

@@ -74,9 +74,9 @@ func TestPodSeesItsOwnOnly(t *testing.T) {
 	require.Equal(t, http.StatusOK, get("/v1/cluster"), "a pod must find the leader")
 	require.Equal(t, http.StatusOK, get("/v1/keys/"+mine.Keys[0]))
 	require.Equal(t, http.StatusNotFound, get("/v1/keys/"+theirs.Keys[0]), "it must not learn that the key exists")
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{pubkeys(0, 1)[0]}, Reason: "exited",
-	}}})
+	}))
 	require.Equal(t, http.StatusOK, get("/v1/keys/"+fmt.Sprintf("0x%x", pubkeys(0, 1)[0])), "the last holder must learn of the retirement")
 }
 

@@ -37,7 +37,7 @@ func withPools(t *testing.T) *harness {
 			Network: validator.Network{Name: "custom"}, Allowed: []common.Address{common.HexToAddress(poolOwner)},
 		}
 	})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: 1, SearchDone: true}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: 1, SearchDone: true}))
 	return h
 }
 
@@ -80,9 +80,9 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 func TestChangeOfOwnerWarnsAboutSignedDeposits(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{
 		Name: "a", Settings: &fsmpb.PoolSettings{WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 2},
-	}}})
+	}))
 	warnings := func() []string {
 		return read[wire.Pool](t, h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)).Warnings
 	}

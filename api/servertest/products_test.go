@@ -86,7 +86,7 @@ func TestRestoreThatDiscardsTheOnlyKeysStillConcernsValidators(t *testing.T) {
 	_, file := h.snapshot(v, "/v1/snapshot")
 	require.True(t, h.overview().Unused.Validators)
 	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}))
 	require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
 	require.False(t, read[wire.Restore](t, h.get("/v1/restore")).Unused.Validators)
 }

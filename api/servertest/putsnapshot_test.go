@@ -35,7 +35,7 @@ func restorable(t *testing.T) (h *harness, v *seal.Sealer, folder string) {
 	h, v = sealing(t)
 	folder = t.TempDir()
 	h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(folder, nil) })
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	return h, v, folder
 }
 
@@ -78,12 +78,12 @@ func TestRestore(t *testing.T) {
 func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
 	retired := h.held("web", "u1", 1).Keys[0]
 	_, file := h.snapshot(v, "/v1/snapshot")
 	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire", `{"reason":"the owner runs it","force":true}`)
 	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}))
 	discarded := []string{httpserver.Hex(imported.GetPubkey())}
 
 	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true")).DiscardedImports)
@@ -96,7 +96,7 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	require.Equal(t, retired, status.PausedKeys[1].Name)
 	require.Equal(t, 1, status.ListedPods)
 
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
 	require.False(t, h.node.View().MayReplace())
 	refused := h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", `{"number":1,"validatorsStopped":true}`)
 	requireProblem(t, refused, http.StatusConflict, problem.RestoreIncomplete, "")
@@ -112,11 +112,9 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	to, _, _ := restorable(t)
 	to.node.Machine = fsm.New()
 	to.node.Index = 0
-	_, err := to.node.Apply(&fsmpb.Command{
-		Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a", NewClusterId: "cluster-2"}},
-	})
+	_, err := to.node.Apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a", NewClusterId: "cluster-2"}))
 	require.NoError(t, err)
-	to.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	to.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	p := requireProblem(t, to.restore(file, "?replaceCluster=cluster-9"), http.StatusConflict, problem.OtherCluster, "")
 	require.Contains(t, p.Detail, "--replace-cluster ID (?replaceCluster=ID)")
 	to.change(func(c *api.Config) { c.Operation.Seal = v }) // which has the key-encryption key

@@ -22,7 +22,7 @@ import (
 func withSigner(t *testing.T, change ...func(*api.Config)) *harness {
 	t.Helper()
 	h := seeded(t, change...)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	return h
 }
 
@@ -48,9 +48,9 @@ func TestKeysForTheRemoteSigner(t *testing.T) {
 	require.Len(t, a.Keys, 2)
 	require.Zero(t, a.Secrets)
 	require.Equal(t, a, read[wire.Allocation](t, h.post(remoteRequest("web-0", "uid-1", 1), "")))
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: "default", Name: "web-1", Uid: "uid-2"}, Keys: 1,
-	}}})
+	}))
 	h.node.finish()
 
 	list := read[wire.Assignments](t, h.get("/assignments", header("Accept", "application/json"))).Assignments
@@ -108,13 +108,13 @@ func (h *harness) signed(a wire.Allocation, slot uint64) {
 	for _, key := range a.Keys {
 		signers.Pubkeys = append(signers.Pubkeys, unhex(h.T, key))
 	}
-	got, err := h.node.Apply(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	got, err := h.node.Apply(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: slot, SlotsPerEpoch: 32,
 		Requests: []*fsmpb.SigningRequest{{
 			Attestation:     &fsmpb.SignedAttestation{Source: slot/32 - 1, Target: slot / 32, SigningRoot: bytes.Repeat([]byte{1}, 32)},
 			AttestationSlot: slot, Signers: []*fsmpb.KeysOfPod{signers},
 		}},
-	}}})
+	}))
 	require.NoError(h, err)
 	for _, no := range got.(fsm.SignatureDecisions) {
 		require.Nil(h, no)

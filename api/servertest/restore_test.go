@@ -29,15 +29,15 @@ func (n *fakeNode) restored() {
 		panic(err)
 	}
 	sum := sha256.Sum256(b.Bytes())
-	n.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
-	n.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: b.Bytes()}}})
+	n.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
+	n.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: b.Bytes()}))
 	n.Must(&fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "the-admin", Role: "admin"}, WallMs: time.Now().UnixMilli(),
-		Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+		Body: fsmpb.BodyOf(&fsmpb.FinishRestore{
 			RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: "cluster-1", Force: true, MadeWallMs: 1000,
-		}},
+		}),
 	})
-	n.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+	n.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
 }
 
 func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {

@@ -21,9 +21,9 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	h.node.RaiseFeatureLevel()
 	put := func(name string, recipient byte, namespaces ...string) string {
 		address := bytes.Repeat([]byte{recipient}, common.AddressLength)
-		h.propose(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
+		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
 			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: address, Namespaces: namespaces,
-		}}}})
+		}}))
 		return common.BytesToAddress(address).Hex()
 	}
 	former := put("acme", 0x11, "a", "b")
@@ -49,7 +49,7 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	require.False(t, h.node.View().RestoreOpen())
 
 	require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
 	status := read[wire.Restore](t, h.get("/v1/restore"))
 	require.Equal(t, disputes, status.Disputes)
 	require.True(t, status.FeeRecipientsDiffer)
@@ -73,9 +73,9 @@ func TestRestorePreviewNamesSubmittedExits(t *testing.T) {
 	h.held("web", "u1", 1)
 	_, withKey := h.snapshot(v, "/v1/snapshot")
 	key := slices.Collect(h.node.View().Allocations())[0].GetKeys()[0]
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_AllowExits{AllowExits: &fsmpb.AllowExits{
+	h.propose(fsmpb.NewCommand(&fsmpb.AllowExits{
 		Exits: []*fsmpb.AllowExits_Exit{{Pubkey: key, Submit: true}},
-	}}})
+	}))
 	for _, file := range [][]byte{withKey, withoutKey} {
 		would := read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true"))
 		require.Equal(t, &[]string{"0x" + common.Bytes2Hex(key)}, would.SubmittedExits)
@@ -85,18 +85,18 @@ func TestRestorePreviewNamesSubmittedExits(t *testing.T) {
 func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}))
 	var files [][]byte
 	for recipient := range byte(3) {
-		h.propose(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "acme", Settings: &fsmpb.PoolSettings{
+		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: "acme", Settings: &fsmpb.PoolSettings{
 			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: common.Address{recipient}.Bytes(),
-		}}}})
+		}}))
 		_, file := h.snapshot(v, "/v1/snapshot")
 		files = append(files, file)
 	}
 	for _, file := range files[:2] {
 		require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+		h.node.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
 		h.node.RaiseFeatureLevel()
 	}
 	status := read[wire.Restore](t, h.get("/v1/restore"))

@@ -26,18 +26,18 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	})
 	h.node.RaiseFeatureLevel()
 	owner := common.HexToAddress(poolOwner)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{
 		Name: "acme", Settings: &fsmpb.PoolSettings{WithdrawalAddress: owner[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 3},
-	}}})
+	}))
 	h.node.restored()
 	restore := read[wire.Restore](t, h.get("/v1/restore"))
 	require.True(t, restore.CanHoldDeposits)
 	require.Equal(t, []wire.UnpaidOrder{{Pool: "acme", Keys: 3, AmountGwei: 32e9, WithdrawalAddress: owner.Hex()}}, restore.UnpaidOrders)
 
 	h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusNoContent)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: 9, Address: bytes.Repeat([]byte{7}, 20), GenesisHash: make([]byte, 32), NextNonce: 5},
-	}}})
+	}))
 	restore = read[wire.Restore](t, h.get("/v1/restore"))
 	require.True(t, restore.DepositsStopped)
 	require.Equal(t, []string{"the backup has unpaid orders of pool acme", "the confirmation asked for it"}, restore.HoldReasons)
@@ -73,7 +73,7 @@ func TestSecondConfirmationClaimsNoHold(t *testing.T) {
 func TestHoldIsRefusedBelowItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
 	h.node.restored()
 	require.False(t, read[wire.Restore](t, h.get("/v1/restore")).CanHoldDeposits)
 	answer := h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmWithHold)

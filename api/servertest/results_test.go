@@ -48,7 +48,7 @@ func TestWritesThatDoNotCommitAreOneItem(t *testing.T) {
 		exchange()
 		h.needs("writes-stalled")
 
-		_, err := h.node.Propose(h.Context(), &fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{}}})
+		_, err := h.node.Propose(h.Context(), fsmpb.NewCommand(&fsmpb.Tick{}))
 		require.NoError(h, err)
 		h.needs("")
 	})

@@ -21,12 +21,12 @@ func TestResumeDeposits(t *testing.T) {
 	const path = "/v1/deposits/resume"
 	address := bytes.Repeat([]byte{7}, 20)
 	genesis := bytes.Repeat([]byte{8}, 32)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: 9, Address: address, GenesisHash: genesis, NextNonce: 5},
-	}}})
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+	}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 7},
-	}}})
+	}))
 	stopped := func() bool { return h.node.View().Account(9, address).GetStop() != nil }
 
 	const seen = `{"chainId":9,"account":"0x0707070707070707070707070707070707070707","nonce":%d}`
@@ -60,16 +60,16 @@ func TestResumeDeposits(t *testing.T) {
 func TestResumeEndsNoUnseenKindOfStop(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	address := bytes.Repeat([]byte{7}, 20)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: 9, Address: address, GenesisHash: bytes.Repeat([]byte{8}, 32), NextNonce: 5},
-	}}})
+	}))
 	var seen []string
 	for _, reason := range []string{"foreign transaction", fsm.ForkStop} {
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+		h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 			ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: reason, Nonce: 7},
-		}}})
+		}))
 		stop := h.node.View().Account(9, address).GetStop()
 		seen = append(seen, fmt.Sprintf(`{"chainId":9,"account":"0x%x","nonce":7,"reason":%q}`, address, stop.GetReason()))
 	}

@@ -116,9 +116,9 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	require.NotContains(t, h.get("/v1/keys").Body.String(), "validator", "no beacon node was asked")
 	pubkey, err := validator.ParsePublicKey(a.Keys[0])
 	require.NoError(t, err)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{{Pubkey: pubkey[:], Status: "active_ongoing", EffectiveBalanceGwei: 32_000_000_000}},
-	}}})
+	}))
 	k := read[wire.KeyPage](t, h.get("/v1/keys")).Keys[0]
 	require.Equal(t, "active_ongoing", k.ValidatorStatus)
 	require.NotNil(t, k.ValidatorIndex, "the first validator of a chain has index 0")
@@ -136,7 +136,7 @@ func TestKeyIsNotCalledWithdrawnWhileItsValidatorHoldsTheStake(t *testing.T) {
 	pubkey := unhex(t, key)
 	h.observeStatus(pubkey, "withdrawal_possible")
 	byOlderLeader := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: "withdrawn"}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: byOlderLeader}})
+	h.node.Must(fsmpb.NewCommand(byOlderLeader))
 	require.NotContains(t, h.get("/v1/keys/"+key).Body.String(), "withdrawn")
 	require.Equal(t, "exited", read[wire.Key](t, h.get("/v1/keys/"+key)).RetiredReason)
 	h.observeStatus(pubkey, "withdrawal_done")

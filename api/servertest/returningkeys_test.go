@@ -36,9 +36,9 @@ func withKeystoreInPod(t *testing.T) (*harness, *validator.SecretKey) {
 	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
 	require.Equal(t, http.StatusOK, h.importInto("a", secret).Code)
 	key := h.key(secret)
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 		Pubkey: unhex(t, key.Pubkey), Fence: uint64(key.Fence), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}}})
+	}))
 	held := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1, Pool: "a"}, "")
 	require.Equal(t, http.StatusOK, held.Code, held.Body)
 	return h, secret

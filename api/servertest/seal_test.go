@@ -45,7 +45,7 @@ func (h *harness) installKeyring(kek seal.KEK) {
 	h.Helper()
 	record, err := seal.NewKeyring(h.Context(), h.node.View().Meta().GetClusterId(), kek)
 	require.NoError(h, err)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: record}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: record}))
 }
 
 func (h *harness) propose(cmd *fsmpb.Command) {
@@ -66,9 +66,9 @@ func TestSealStatus(t *testing.T) {
 	h := newHarness(t)
 	require.Zero(t, h.seal().Revision, "there is no keyring yet")
 	h, ids := keyed(t)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: &fsmpb.Member{
+	h.propose(fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
 		NodeId: "n2-b", RaftAddress: "r", Keys: []*fsmpb.KeyEncryptionKey{{Id: ids["a"]}, {Id: "tpm:0011", Public: []byte("p")}},
-	}}}})
+	}}))
 	s := h.seal()
 	require.EqualValues(t, 1, s.CurrentTerm)
 	require.False(t, s.Sealed)
@@ -115,9 +115,9 @@ func TestSealChanges(t *testing.T) {
 	require.EqualValues(t, 3, h.seal().CurrentTerm)
 	require.EqualValues(t, 4, h.seal().Revision)
 
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: &fsmpb.Member{
+	h.propose(fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
 		NodeId: "n2-b", RaftAddress: "r", Keys: []*fsmpb.KeyEncryptionKey{{Id: ids["b"]}},
-	}}}})
+	}}))
 	status, kind := admin("POST", "/v1/seal/keys", `{"id":"`+ids["a"]+`"}`)
 	require.Equal(t, http.StatusConflict, status)
 	require.Equal(t, problem.KeyRemoved.Name, kind, "it may have leaked")
@@ -171,11 +171,11 @@ func TestSecretsByDataKeyVersion(t *testing.T) {
 	t.Parallel()
 	h, _ := keyed(t)
 	under := func(term byte) []byte { return []byte{0, 0, 0, term, 'x'} }
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: under(1), Fingerprint: "f"}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: under(1), Fingerprint: "f"}))
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/seal/rotate", "").Code)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
+	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
 		{Pubkey: make([]byte, 48), Sealed: under(2)},
-	}}}})
+	}}))
 	require.Equal(t, []wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}},
 		h.seal().Terms)
 }

@@ -90,9 +90,9 @@ func TestHerPageShowsStateRolesAndContexts(t *testing.T) {
 	require.Regexp(t, `(?s)>alice@r1/p/c<.{0,50}>Ready<.*>alice@r2/p/c<.{0,50}>Being set up<.*Roles</span> edit</p>`,
 		h.pageText("/my-clouds", alice))
 
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
 		Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: "cluster-unreachable"},
-	}}})
+	}))
 	require.Equal(t, []string{"r1"}, read[wire.OwnClouds](t, h.get("/v1/session/clouds", alice)).Clouds[0].Unavailable)
 	require.Regexp(t, `>alice@r1/p/c<.{0,50}>Cluster unavailable<`, h.pageText("/my-clouds", alice))
 

@@ -41,9 +41,7 @@ func sealing(t *testing.T) (*harness, *seal.Sealer) {
 	h := newHarness(t)
 	kek, _ := kekOf(t, h, "a")
 	v := h.unsealed(kek)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{
-		InstallSeed: &fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 9}, Fingerprint: testSeed().Fingerprint()},
-	}})
+	h.propose(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 9}, Fingerprint: testSeed().Fingerprint()}))
 	return h, v
 }
 
@@ -83,7 +81,7 @@ func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	h, v := sealing(t)
 	h.held("web", "u1", 3)
-	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	before := h.node.View()
 	barriers := h.node.barriers
 	m, file := h.snapshot(v, "/v1/snapshot")

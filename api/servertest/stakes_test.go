@@ -63,9 +63,9 @@ func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, h.allocate("web-2", "uid-3", 1, "").Code)
 	h.node.generate()
 	foreign := slices.Collect(h.node.View().ToSign())[0].GetPubkey()
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: &fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
+	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
 		{Pubkey: foreign, Kind: fsmpb.Observation_KIND_FOREIGN, Reason: "third-party deposit"},
-	}}}})
+	}}))
 	topUp.Pubkey = validator.PublicKey(foreign).String()
 	h.refusesStake(topUp, "retired (foreign)")
 }
@@ -107,12 +107,12 @@ func ignoreRequest(h *harness) {
 		Id: "x", Operation: &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: d.GetPubkey()},
 		ChainId: d.GetChainId(), Account: d.GetAccount(), Credentials: d.GetCredentials(),
 	}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: change}})
+	h.node.Must(fsmpb.NewCommand(change))
 	tx := make([]byte, 32)
 	attempt := &fsmpb.Attempt{
 		Nonce: h.node.View().Account(change.GetChainId(), change.GetAccount()).GetNextNonce(), TxHash: tx, Raw: []byte{1},
 	}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SignStakeChange{SignStakeChange: &fsmpb.SignStakeChange{Id: "x", Attempt: attempt}}})
+	h.node.Must(fsmpb.NewCommand(&fsmpb.SignStakeChange{Id: "x", Attempt: attempt}))
 	for _, step := range []struct {
 		outcome *fsmpb.FinishStakeChange
 		want    string
@@ -126,7 +126,7 @@ func ignoreRequest(h *harness) {
 	} {
 		step.outcome.Id = "x"
 		step.outcome.TxHash = tx
-		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: step.outcome}})
+		h.node.Must(fsmpb.NewCommand(step.outcome))
 		s := read[wire.StakeChange](h.T, h.get("/v1/stake-changes/x"))
 		require.Equal(h, step.want, fmt.Sprint(s.State, " ", s.BeaconChain))
 	}

@@ -85,7 +85,7 @@ func TestSuspensionSaysWhatItCannotDoBeforeTheUpgrade(t *testing.T) {
 	holders := []clouds.Person{{Subject: "1", Email: "new@x"}, {Subject: "1", Email: "old@x"}, {Subject: "2", Email: "same@x"}}
 	h := newHarness(t, func(c *api.Config) { c.Clusters = &teamClusters{sweeps: []clouds.Sweep{{Holders: holders}}} })
 	raise := &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}
-	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: raise}})
+	h.node.Must(fsmpb.NewCommand(raise))
 	require.Empty(t, h.suspend(`{"email":"same@x"}`).Gaps)
 	require.False(t, h.liftSuspension(`{"email":"same@x"}`).SessionsEnded)
 	require.Contains(t, h.suspend(`{"email":"new@x"}`).Gaps[0], `"1" could not be stored`)
@@ -125,7 +125,7 @@ func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
 	for name, by := range map[string]string{"ci": "KIM@example.org", "ci2": "ci", "kim@example.org": "root", "other": "lee@example.org"} {
 		hash := sha256.Sum256([]byte(name))
 		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Name: name, Role: "admin", Sha256: hash[:]}}
-		h.node.Must(&fsmpb.Command{Caller: &fsmpb.Caller{Name: by}, Body: &fsmpb.Command_CreateToken{CreateToken: create}})
+		h.node.Must(&fsmpb.Command{Caller: &fsmpb.Caller{Name: by}, Body: fsmpb.BodyOf(create)})
 	}
 	for _, body := range []string{`{"subject":"id-Kim"}`, `{"email":"kim@example.org"}`} {
 		result := h.suspend(body)

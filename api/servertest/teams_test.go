@@ -125,7 +125,7 @@ func TestCloudsCannotOverflowASession(t *testing.T) {
 			nina.Groups = append([]string{group}, nina.Groups...)
 		}
 		put := &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: cloud}}}
-		_, err := h.node.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: put}})
+		_, err := h.node.Propose(t.Context(), fsmpb.NewCommand(put))
 		require.NoError(t, err)
 	}
 	nina.Groups = append(nina.Groups, "team-web", "named-by-no-cloud")

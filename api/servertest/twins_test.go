@@ -114,10 +114,10 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 	}
 	afterLoss("a pause ends the item and keeps the reason", func(w *twinWorld, first, second *twin) {
 		targets := []*fsmpb.PauseTarget{fsm.PodTarget(first.Pod)}
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{Targets: targets, Reason: "test"}}})
+		w.node.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{Targets: targets, Reason: "test"}))
 		w.run(3)
 		first.losesBlocks = false
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{Targets: targets}}})
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{Targets: targets}))
 		w.beforeSlot = func() { require.Empty(w, w.blamed()) }
 		w.run(2)
 		require.Contains(w, w.needs("block-missed")[0].Text, "signed for ns/first")

@@ -103,7 +103,7 @@ func (w *twinWorld) run(epochs int) {
 			w.pods = slices.DeleteFunc(w.pods, w.sendReport)
 		}
 		w.slot++
-		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}}})
+		w.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}))
 		w.chain.change(w.doDuties)
 	}
 }

@@ -52,7 +52,7 @@ func (h *harness) token(t *fsmpb.Token) string {
 	hash := sha256.Sum256([]byte(token))
 	t.Name = "t"
 	t.Sha256 = hash[:]
-	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: t}}})
+	h.state.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: t}))
 	return token
 }
 
@@ -67,9 +67,9 @@ func TestNewTokenIsAcceptedByANodeThatLags(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 	hash := sha256.Sum256([]byte(token))
 	h.signer.update = func() {
-		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{
+		h.state.Must(fsmpb.NewCommand(&fsmpb.CreateToken{
 			Token: &fsmpb.Token{Name: "t", Role: string(access.RoleOperator), Sha256: hash[:]},
-		}}})
+		}))
 	}
 	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 }
@@ -102,9 +102,9 @@ func TestGreetingHasATokenVerifiedAndTellsNothing(t *testing.T) {
 func TestPodsWithOneUIDAreToldApart(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+	h.state.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 		Pod: &fsmpb.Pod{Namespace: "other", Name: "p", Uid: "1"}, Keys: 1,
-	}}})
+	}))
 	limited := h.token(&fsmpb.Token{Role: "operator", Namespaces: []string{"other"}})
 	unlimited := h.tokens[access.RoleOperator]
 	for _, caller := range []func(*http.Request){as("1", limited), as("other/p/1", limited), as("other/p/1", unlimited)} {
@@ -154,7 +154,7 @@ func TestNodeThatWasCutOffAsksTheLeaderFirst(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 	h.signer.update = func() {
 		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
-		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+		h.state.Must(fsmpb.NewCommand(&fsmpb.RevokeToken{Id: id}))
 	}
 	h.signer.err = nil
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
@@ -174,7 +174,7 @@ func TestNodeThatIsBehindSignsNothingForRevokedToken(t *testing.T) {
 	token := h.token(&fsmpb.Token{Role: "operator"})
 	h.signer.update = func() {
 		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
-		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+		h.state.Must(fsmpb.NewCommand(&fsmpb.RevokeToken{Id: id}))
 	}
 	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code, "a current node does not wait")
 	gate, err := access.NewGate(access.Config{Freshness: lagging{}}, h.state.View, prometheus.NewRegistry())

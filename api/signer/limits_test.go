@@ -159,21 +159,21 @@ func TestOnlyAJoinWaitsForKubernetes(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	s := h.slow()
-	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "a", Settings: &fsmpb.PoolSettings{
+	h.state.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "a", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: 1,
-	}}}})
-	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	}}))
+	h.state.Must(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "ns", Pod: "p", Fence: h.state.View().Allocation("ns", "p").GetFence(), Code: "released",
-	}}})
+	}))
 	report := func() int {
 		return h.do(http.MethodPost, sharePath, `{"pool":"a","state":"up"}`, bearer("eyJ.a.b")).Code
 	}
 	require.Equal(t, http.StatusInternalServerError, report())
 	require.Empty(t, s.reports)
 
-	h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{
+	h.state.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
 		Pool: "a", Pod: &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "1"}, State: fsmpb.PoolPod_STATE_READY},
-	}}})
+	}))
 	require.Equal(t, http.StatusOK, report())
 	require.True(t, s.reports[0].MustNotJoin, "the leader may know that the pod has left")
 }

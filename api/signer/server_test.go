@@ -84,20 +84,18 @@ func newHarness(t *testing.T) *harness {
 	t.Helper()
 	state := apitest.NewState("n1", "c", 1)
 	state.RaiseFeatureLevel()
-	state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+	state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 	for _, b := range []byte{0xaa, 0xcc} {
 		key := bytes.Repeat([]byte{b}, 48)
-		state.Must(&fsmpb.Command{
-			Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}},
-		})
-		state.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}))
+		state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: state.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-		}}})
+		}))
 	}
 	allocate := func(name, uid string) {
-		state.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+		state.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 			Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: uid}, Keys: 1,
-		}}})
+		}))
 	}
 	allocate("p", "1")
 	h := &harness{T: t, signer: &fakeSigner{}, allocate: allocate, tokens: map[access.Role]string{}}

@@ -77,20 +77,20 @@ func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, e
 			return fsm.Allocated{}, refusal
 		}
 		return httpserver.ProposeFor[fsm.Allocated](c,
-			&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+			fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 				Pod:      body.pod(),
 				Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
 				PoolOnly: s.cfg.PoolOnly, Pool: body.Pool, Shrink: body.Shrink,
-			}}})
+			}))
 	}
-	return httpserver.ProposeFor[fsm.Allocated](c, &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod:      body.pod(),
 		Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
 		Disclose: body.Recipient != nil,
 		PoolOnly: s.cfg.PoolOnly, Pool: body.Pool,
 
 		SlashingProtection: body.SlashingProtection,
-	}}})
+	}))
 }
 
 // answerGranted answers 200, or 202 if the pod holds the keys but must not get their secrets yet.

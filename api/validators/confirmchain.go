@@ -35,7 +35,7 @@ func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) 
 	if dryRun {
 		counts, err = foreseeConfirmation(c, command)
 	} else {
-		counts, err = httpserver.ProposeFor[fsm.ChainConfirmed](c, &fsmpb.Command{Body: &fsmpb.Command_ConfirmChain{ConfirmChain: command}})
+		counts, err = httpserver.ProposeFor[fsm.ChainConfirmed](c, fsmpb.NewCommand(command))
 	}
 	return httpserver.OK(wire.ConfirmedChain{
 		JustifiedEpoch: httpserver.Int(command.GetJustifiedEpoch()), HeadSlot: httpserver.Int(command.GetHeadSlot()),

@@ -294,7 +294,7 @@ func (s *Service) submit(c *httpserver.Call, exit plannedExit, patience time.Dur
 	recordFailedExit(c, exit, reason)
 	if errors.Is(reason, beacon.ErrExitRejected) && isTracked() {
 		drop := &fsmpb.DropRejectedExit{Pubkey: exit.key.GetPubkey()}
-		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_DropRejectedExit{DropRejectedExit: drop}}); err != nil {
+		if _, err := c.Propose(fsmpb.NewCommand(drop)); err != nil {
 			return "", err
 		}
 	}
@@ -331,7 +331,7 @@ func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	if errors.Is(reason, beacon.ErrExitRejected) {
 		failed.Failed = problem.ExitRejected.Name
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: failed}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(failed)); err != nil {
 		c.Log().Warn("cannot record failed exit", "pubkey", failed.GetObject(), "reason", reason, "error", err)
 	}
 }

@@ -66,7 +66,7 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		results, command := chain.planImport(c.Node().View(), file, clocks)
 		if len(command.GetHistories()) > 0 {
-			_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: command}})
+			_, err = c.Propose(fsmpb.NewCommand(command))
 		}
 		if errors.Is(err, fsm.Refused(fsm.KeyInUse)) && attempt < maxImportAttempts {
 			continue

@@ -123,11 +123,11 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 		confirm.CheckChain = false
 		confirm.WaitMs = 0
 	}
-	answer, err := c.Change(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: confirm}})
+	answer, err := c.Change(fsmpb.NewCommand(confirm))
 	if err != nil || !body.WithoutDeposit || !fsm.WaitsForDeposit(c.Node().View().Key(pubkey)) {
 		return answer, err
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_WaiveDeposit{WaiveDeposit: &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}}})
+	return c.Change(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
 }
 
 // cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the wait, because the chain has yet to

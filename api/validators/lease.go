@@ -43,7 +43,7 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 		a.GetLeaseUntilMs() == 0 {
 		return httpserver.OK(s.leaseOf(c, pod)), nil
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RenewLease{RenewLease: renewal}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(renewal)); err != nil {
 		return httpserver.Answer{}, notHolder(err)
 	}
 	return httpserver.OK(s.leaseOf(c, pod)), nil

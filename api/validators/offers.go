@@ -97,7 +97,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	}
 	defer zeroAll(secrets)
 	offer.Pubkeys = pubkeys
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_OfferKeys{OfferKeys: offer}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(offer)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	next := body.From + offerPage
@@ -269,7 +269,7 @@ func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (ht
 		}
 	}
 	if len(cmd.GetKeys()) > 0 || body.Complete {
-		_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RegisterOffers{RegisterOffers: cmd}})
+		_, err = c.Propose(fsmpb.NewCommand(cmd))
 	}
 	return httpserver.OK(answer), err
 }

@@ -177,7 +177,7 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 		return httpserver.Answer{}, problem.BadField("reason", "expected a reason of 1 to %d bytes", maxReason)
 	}
 	pause := &fsmpb.PauseSigning{Targets: targets, Reason: body.Reason}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: pause}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(pause)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
@@ -270,7 +270,7 @@ func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (ht
 			Targets: part, ConfirmStopped: body.ConfirmStopped, CheckChain: s.cfg.KeyDuties != nil,
 			WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
 		}
-		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: resume}}); err != nil {
+		if _, err := c.Propose(fsmpb.NewCommand(resume)); err != nil {
 			return httpserver.Answer{}, err
 		}
 	}

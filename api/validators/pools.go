@@ -191,7 +191,7 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 		return httpserver.Answer{}, err
 	}
 	warnings := changeWarnings(view, view.Pool(name), settings)
-	cmd := &fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: settings}}}
+	cmd := fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: settings})
 	if dryRun {
 		warnings = append(settingWarnings(settings), warnings...)
 		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings}), view.Accepts(cmd)
@@ -231,7 +231,7 @@ func deletePool(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := checkPoolName(c.Param("pool")); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_DeletePool{DeletePool: &fsmpb.DeletePool{Name: c.Param("pool")}}})
+	return c.Change(fsmpb.NewCommand(&fsmpb.DeletePool{Name: c.Param("pool")}))
 }
 
 func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) {
@@ -259,7 +259,7 @@ func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) 
 	if dryRun {
 		return previewMove(c, move)
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: move}})
+	return c.Change(fsmpb.NewCommand(move))
 }
 
 func previewMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, error) {

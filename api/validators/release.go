@@ -17,7 +17,7 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	view := c.Node().View()
 	if m := poolPodToRelease(view, body); m != nil {
 		removal := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: &fsmpb.PoolPod{Pod: m.GetPod()}}
-		return c.Change(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: removal}})
+		return c.Change(fsmpb.NewCommand(removal))
 	}
 	if confirmed && hasKeystoreOfOthers(c.Caller, view, body.GetPodUid()) {
 		return httpserver.Answer{}, c.DenyAccess("this pod, which has a keystore of another pool")
@@ -26,7 +26,7 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	body.Code = released
 	body.Detail = "by " + c.Caller.Name
 	body.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
+	return c.Change(fsmpb.NewCommand(body))
 }
 
 // hasKeystoreOfOthers reports whether a key outside the caller's pools waits for this pod to stop. The pod's name does not show that,

@@ -32,7 +32,7 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 		return httpserver.Answer{}, problem.New(problem.StaleStop,
 			"nothing was resumed, because the stop has a new reason; deal with each, then resume again: %s", stop.GetReason())
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+	return c.Change(fsmpb.NewCommand(&fsmpb.ResumeDeposits{
 		ChainId: uint64(body.ChainID), Account: address[:], Nonce: uint64(body.Nonce),
-	}}})
+	}))
 }

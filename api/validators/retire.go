@@ -30,9 +30,9 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 			return httpserver.Answer{}, err
 		}
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{pubkey}, Reason: fsm.RetiredOperator, Detail: body.Reason, Force: body.Force,
-	}}}); err != nil {
+	})); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil

@@ -51,7 +51,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if v.PendingGwei > 0 && c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel {
 		plan.Earlier = &fsmpb.PendingWithdrawals{Gwei: v.PendingGwei, LastEpoch: v.LastPendingEpoch}
 	}
-	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: plan}}); err != nil {
+	if _, err := c.Propose(fsmpb.NewCommand(plan)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(stakeChangeOf(c.Node().View().StakeChange(id))), nil

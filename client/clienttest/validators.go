@@ -84,7 +84,7 @@ func (c *Cluster) PayOffers() {
 			Credentials: terms.GetCredentials(), AmountGwei: terms.GetAmountGwei(), BlockNumber: 1 << 20, TxHash: k.GetPubkey()[:32],
 		}})
 	}
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: paid}})
+	c.state.Must(fsmpb.NewCommand(paid))
 }
 
 // AllowOffers prepares the cluster to generate keys that another party pays for. It sets the fixed seed, and marks the
@@ -92,13 +92,11 @@ func (c *Cluster) PayOffers() {
 func (c *Cluster) AllowOffers() {
 	c.needSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
-		c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
+		c.state.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
 			ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: hexutil.MustDecode(Contract), NextIndex: 20, Done: true,
-		}}}})
+		}}))
 	}
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{
-		ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: fsm.FirstOfferedIndex, SearchDone: true},
-	}})
+	c.state.Must(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: fsm.FirstOfferedIndex, SearchDone: true}))
 }
 
 // needSeed sets a seed if there is none.
@@ -150,14 +148,14 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 // Deprecated: use [Cluster.ImportKeys].
 func (c *Cluster) Import(key wire.Key) {
 	pubkey := hexutil.MustDecode(key.Pubkey)
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	c.state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: []byte("no secret")}},
-	}}})
+	}))
 	if key.State == wire.KeyStateFree {
-		c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		c.state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: pubkey, Fence: c.state.View().Key(pubkey).GetFence(),
 			Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "root"},
-		}}})
+		}))
 	}
 }
 
@@ -169,19 +167,19 @@ func (c *Cluster) Adopt(n uint64) {
 
 // Retire retires a key, even if a pod holds it.
 func (c *Cluster) Retire(pubkey, reason, detail string) {
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+	c.state.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{hexutil.MustDecode(pubkey)}, Reason: reason, Detail: detail, Force: true,
-	}}})
+	}))
 }
 
 // LackMoney makes the cluster report that its funding account has too little ETH. It also sets the number of spare keys to 3.
 func (c *Cluster) LackMoney() {
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{
+	c.state.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{
 		Code: "too-little-money", Detail: "the account lacks 32 ETH",
 		Funds: &fsmpb.Funds{
 			ChainId: apitest.ChainID, Account: apitest.Account[:], BalanceWei: "1500000000000000000", GasPriceWei: "2000000000",
 			InFlightWei: "0", Waiting: 1, WaitingWei: "32000800000000000000", MissingWei: "30500800000000000000", Block: 12, MaxPerDay: 10,
 		},
-	}}})
-	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: 3}}})
+	}))
+	c.state.Must(fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 3}))
 }

@@ -30,7 +30,7 @@ func (s *simulation) setSettings(choice int) {
 	}
 	pool.GasLimit = uint64(choice)
 	pool.Graffiti = s.settings[graffiti]
-	s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: simPool, Settings: pool}}})
+	s.state.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: simPool, Settings: pool}))
 	s.settingsSince = s.slot
 	s.logf("the pool's settings are %q", s.settings)
 }

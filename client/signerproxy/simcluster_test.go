@@ -119,27 +119,27 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 func (s *simulation) createPool() {
 	s.state.Clock = func() int64 { return time.Now().UnixMilli() }
 	s.state.RaiseFeatureLevel()
-	s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
-	s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: simPool, Settings: &fsmpb.PoolSettings{
+	s.state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
+	s.state.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: simPool, Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1,
 		Copies: uint32(s.copies), Groups: s.groups,
-	}}}})
+	}}))
 	observed := &fsmpb.ObserveValidators{}
 	for i, text := range s.keys {
 		key := s.parsed[text]
-		s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		s.state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Pool: simPool, Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
-		}}})
-		s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		}))
+		s.state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key[:], Fence: s.state.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-		}}})
+		}))
 		status := "pending_queued"
 		if i < len(s.active) {
 			status = "active_ongoing"
 		}
 		observed.Validators = append(observed.Validators, &fsmpb.Validator{Pubkey: key[:], Status: status})
 	}
-	s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: observed}})
+	s.state.Must(fsmpb.NewCommand(observed))
 }
 
 func (s *simulation) logf(format string, args ...any) {
@@ -373,7 +373,7 @@ func (s *simulation) decide(votes []simRequest) {
 			Signers: []*fsmpb.KeysOfPod{{Pod: r.Pod, Pubkeys: [][]byte{r.Key[:]}}},
 		})
 	}
-	decisions, _ := s.state.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: c}}).(fsm.SignatureDecisions)
+	decisions, _ := s.state.Must(fsmpb.NewCommand(c)).(fsm.SignatureDecisions)
 	for i, refusal := range decisions {
 		if refusal == nil || refusal.Code == fsm.LostRace {
 			s.answer(votes[i], refusal == nil)

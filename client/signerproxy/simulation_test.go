@@ -253,12 +253,12 @@ func (h *history) during(what string, flag *bool, changed func(on bool)) {
 func (h *history) setPause(p *simPod, on bool) {
 	targets := []*fsmpb.PauseTarget{fsm.PodTarget(p.id)}
 	if !on {
-		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{Targets: targets}}})
+		h.state.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{Targets: targets}))
 		return
 	}
 	// A pod that has not joined yet cannot be paused.
 	pause := &fsmpb.PauseSigning{Targets: targets, Reason: "test"}
-	_, err := h.state.Apply(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: pause}})
+	_, err := h.state.Apply(fsmpb.NewCommand(pause))
 	p.paused = err == nil
 }
 

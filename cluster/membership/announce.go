@@ -185,7 +185,7 @@ func (p *peers) recordMember(ctx context.Context, a announcement) error {
 		}
 		_, err := p.node.Propose(ctx, &fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: a.ID, Role: "member"},
-			Body:   &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: a.proto()}},
+			Body:   fsmpb.BodyOf(&fsmpb.SetMember{Member: a.proto()}),
 		})
 		if err != nil {
 			return fmt.Errorf("record member %s: %w", a.ID, err)

@@ -85,7 +85,7 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 	}
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
-		Body:   &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}},
+		Body:   fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: level}),
 	})
 	if err != nil {
 		return fmt.Errorf("raise the feature level to %d: %w", level, err)
@@ -129,7 +129,7 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 	c.waits = 0
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
-		Body:   &fsmpb.Command_Checkpoint{Checkpoint: &fsmpb.Checkpoint{Confirmed: confirmed}},
+		Body:   fsmpb.BodyOf(&fsmpb.Checkpoint{Confirmed: confirmed}),
 	})
 	if err != nil {
 		return fmt.Errorf("propose a checkpoint: %w", err)

@@ -76,7 +76,7 @@ func (p *peers) remove(ctx context.Context, id string, c *joinContext) error {
 func (p *peers) deleteRecord(ctx context.Context, id string) error {
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
-		Body:   &fsmpb.Command_RemoveMember{RemoveMember: &fsmpb.RemoveMember{NodeId: id}},
+		Body:   fsmpb.BodyOf(&fsmpb.RemoveMember{NodeId: id}),
 	})
 	if err != nil {
 		return fmt.Errorf("delete the record of %s: %w", id, err)

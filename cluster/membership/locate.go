@@ -159,7 +159,7 @@ func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, ad
 	record := &fsmpb.Member{NodeId: m.ID, Name: m.Name()}
 	proto.Merge(record, c.peers.node.View().Member(m.ID))
 	record.RaftAddress = address
-	set := &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: record}}}
+	set := fsmpb.NewCommand(&fsmpb.SetMember{Member: record})
 	if err := c.propose(ctx, by, set); err != nil {
 		return err
 	}

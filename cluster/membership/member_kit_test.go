@@ -131,7 +131,7 @@ func writers(t *testing.T, list []*testNode) (stop func()) {
 		for i := 0; ctx.Err() == nil; i++ {
 			n := nodes[i%len(nodes)]
 			within, end := context.WithTimeout(ctx, time.Second)
-			_, err := n.Propose(within, &fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1}}})
+			_, err := n.Propose(within, fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
 			end()
 			if err == nil {
 				done.Add(1)

@@ -42,7 +42,7 @@ func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op opera
 }
 
 func (op operation) command(failed string) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{
+	return fsmpb.NewCommand(&fsmpb.RecordAct{
 		Action: op.action, Object: op.object, Detail: op.detail, Failed: failed,
-	}}}
+	})
 }

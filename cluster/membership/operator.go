@@ -228,13 +228,13 @@ func (c *Cluster) createRecord(ctx context.Context, by node.Requester, m node.Me
 	if c.peers.node.View().Member(m.ID) != nil {
 		return nil
 	}
-	return c.propose(ctx, by, &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+	return c.propose(ctx, by, fsmpb.NewCommand(&fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: m.ID, Name: m.Name(), RaftAddress: m.Address},
-	}}})
+	}))
 }
 
 func (c *Cluster) deleteRecord(ctx context.Context, by node.Requester, id string) error {
-	return c.propose(ctx, by, &fsmpb.Command{Body: &fsmpb.Command_RemoveMember{RemoveMember: &fsmpb.RemoveMember{NodeId: id}}})
+	return c.propose(ctx, by, fsmpb.NewCommand(&fsmpb.RemoveMember{NodeId: id}))
 }
 
 func (c *Cluster) propose(ctx context.Context, by node.Requester, cmd *fsmpb.Command) error {

@@ -77,13 +77,11 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 		_, err := view.WriteTo(&state)
 		require.NoError(t, err)
 		sum := sha256.Sum256(state.Bytes())
-		_, err = n.Propose(t.Context(), &fsmpb.Command{
-			Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: state.Bytes()}},
-		})
+		_, err = n.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: state.Bytes()}))
 		require.NoError(t, err)
-		_, err = n.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+		_, err = n.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.FinishRestore{
 			RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: view.Meta().GetClusterId(), Force: true,
-		}}})
+		}))
 		require.NoError(t, err)
 		for _, p := range list {
 			eventually(t, p.name+" applies the restore", func() bool { return p.node.MissedRestore() == nil })

@@ -45,7 +45,7 @@ func (s *State) BeginAs(nodeID, clusterID string) *Session {
 	s.mu.Lock()
 	s.Term++
 	s.mu.Unlock()
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: nodeID, NewClusterId: clusterID}}})
+	s.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: nodeID, NewClusterId: clusterID}))
 	return s.Session()
 }
 
@@ -78,7 +78,7 @@ func (s *State) Must(cmd *fsmpb.Command) any {
 
 // RaiseFeatureLevel raises the state to the highest feature level, which allows all commands.
 func (s *State) RaiseFeatureLevel() {
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 }
 
 func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {

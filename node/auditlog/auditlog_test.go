@@ -235,7 +235,7 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	var data bytes.Buffer
 	view := s.Machine.View()
 	_, err := view.WriteTo(&data)
@@ -244,17 +244,17 @@ func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	s.ship()
 	before := len(s.lines(s.path()))
 	sum := sha256.Sum256(data.Bytes())
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}}})
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	s.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}))
+	s.Must(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: "c",
-	}}})
+	}))
 	s.ship()
 	lines := s.lines(s.path())
 	require.Contains(t, lines[before].Gap.Reason, "history replaced by restore 1")
 	require.EqualValues(t, 1, lines[before+1].Record.Seq)
 	require.Equal(t, "restore.finish", lines[len(lines)-1].Record.Action)
 	s.open()
-	s.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n"}}})
+	s.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n"}))
 	s.ship()
 	require.Len(t, s.lines(s.path()), len(lines)+1, "said once")
 }

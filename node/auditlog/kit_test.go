@@ -65,7 +65,7 @@ func (s *stage) change(n int) {
 		s.spare++
 		s.Must(&fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: "a <b> & \u2028", Role: "admin"},
-			Body:   &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: s.spare}},
+			Body:   fsmpb.BodyOf(&fsmpb.SetSpareKeys{Keys: s.spare}),
 		})
 	}
 }

@@ -30,7 +30,7 @@ func (s *scene) change(do func(*fsmpb.LogicalCloud)) {
 
 func (s *scene) delete(o *fsmpb.Object) {
 	s.t.Helper()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_DeleteObject{DeleteObject: &fsmpb.DeleteObject{Object: o}}})
+	s.propose(fsmpb.NewCommand(&fsmpb.DeleteObject{Object: o}))
 }
 
 func (s *scene) deleteReference(k int) {

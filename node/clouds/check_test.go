@@ -86,9 +86,9 @@ func testCertificateRejected(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	stop()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_RequestCertificates{RequestCertificates: &fsmpb.RequestCertificates{
+	s.propose(fsmpb.NewCommand(&fsmpb.RequestCertificates{
 		Requests: []*fsmpb.CertificateRequest{nextRequest(s.View(), s.row("c", 0))},
-	}}})
+	}))
 	o := newObservation(s.row("c", 0), fsmpb.CertificateObservation_KIND_ISSUED, reason{})
 	other := s.row("c", 1)
 	o.RequestUid = "uid"
@@ -96,11 +96,7 @@ func testCertificateRejected(t *testing.T, s *scene) {
 	o.Serial = other.GetSerial()
 	o.NotBeforeWallMs = other.GetNotBeforeWallMs()
 	o.NotAfterWallMs = other.GetNotAfterWallMs()
-	s.propose(&fsmpb.Command{
-		Body: &fsmpb.Command_ObserveCertificates{
-			ObserveCertificates: &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}},
-		},
-	})
+	s.propose(fsmpb.NewCommand(&fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}}))
 
 	s.lead()
 	s.eventually(func() bool { return s.row("c", 0).GetRejectedSerial() == other.GetSerial() }, "c", "the certificate should be found dead")

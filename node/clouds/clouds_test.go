@@ -322,9 +322,9 @@ func testPermissionWithdrawnIfChangeFails(t *testing.T, s *scene) {
 
 func (s *scene) removePermission(cloud, name string) {
 	s.t.Helper()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_DeleteObject{DeleteObject: &fsmpb.DeleteObject{Object: &fsmpb.Object{
+	s.propose(fsmpb.NewCommand(&fsmpb.DeleteObject{Object: &fsmpb.Object{
 		Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, cloud, name)},
-	}}}})
+	}}))
 }
 
 func testAlgorithms(t *testing.T, s *scene) {

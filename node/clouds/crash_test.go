@@ -132,9 +132,9 @@ var changesUnderTest = []struct {
 		s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
 	}, (*scene).requireApplied},
 	{"tokens", 2, func(s *scene) {
-		s.propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+		s.propose(fsmpb.NewCommand(&fsmpb.ObserveCluster{
 			Provider: provider, Cluster: clusterName(0), UserCredential: fsmpb.UserCredential_USER_CREDENTIAL_TOKEN,
-		}}})
+		}))
 		s.crashScene()
 	}, func(s *scene) {
 		s.awaitUp("c")

@@ -74,9 +74,7 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 // record stores the name of the next CSR in the replicated state. This happens before the CSR is created in Kubernetes.
 func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller(), Body: &fsmpb.Command_RequestCertificates{
-			RequestCertificates: &fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)}},
-		},
+		Caller: controllerCaller(), Body: fsmpb.BodyOf(&fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)}}),
 	})
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.StaleGeneration)) {
 		return fmt.Errorf("record certificate request: %w", err)

@@ -34,9 +34,8 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 	case w.registered().GetUid() == string(found.UID):
 		return nil
 	}
-	_, err = w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: &fsmpb.Command_IdentifyCluster{
-		IdentifyCluster: &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)},
-	}})
+	identify := &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)}
+	_, err = w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: fsmpb.BodyOf(identify)})
 	if errors.Is(err, fsm.Refused(fsm.WrongState)) {
 		return reasonErrorf(CodeOtherCluster,
 			"%s was rebuilt, or is another Kubernetes cluster than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+
@@ -66,7 +65,7 @@ func (w *worker) moveClouds(ctx context.Context, c *connection, r *Report, mover
 	move := &fsmpb.IdentifyCluster{
 		Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID), MoveClouds: true, UserCredential: r.Credential,
 	}
-	result, err := w.session.Propose(ctx, &fsmpb.Command{Caller: mover, Body: &fsmpb.Command_IdentifyCluster{IdentifyCluster: move}})
+	result, err := w.session.Propose(ctx, &fsmpb.Command{Caller: mover, Body: fsmpb.BodyOf(move)})
 	if err != nil {
 		return fmt.Errorf("move the logical clouds of %s: %w", w.key, err)
 	}

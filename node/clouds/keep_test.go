@@ -17,7 +17,7 @@ import (
 func (s *scene) terminateKeeping(cloud string) {
 	s.t.Helper()
 	act := &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_ACTION_TERMINATE, KeepNamespace: true}
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: act}})
+	s.propose(fsmpb.NewCommand(act))
 }
 
 // requireKept requires that the first cluster has the namespace of the cloud c, and nothing else of the scene.

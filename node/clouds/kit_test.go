@@ -64,7 +64,7 @@ func newScene(t testing.TB, kube ...*kubetest.Cluster) *scene {
 	s.sealer = seal.NewSealer(nil, kek)
 	record, err := seal.NewKeyring(t.Context(), s.id(), kek)
 	require.NoError(t, err)
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: record}}})
+	s.propose(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: record}))
 	require.NoError(t, s.sealer.Open(t.Context(), s.View()))
 	s.secrets = NewSecrets(s.sealer, s)
 	s.cfg = Config{Secrets: s.secrets, RetryMin: 20 * time.Millisecond, RetryMax: 500 * time.Millisecond}
@@ -130,7 +130,7 @@ func (s *scene) stop() {
 
 func (s *scene) put(replace bool, o *fsmpb.Object) {
 	s.t.Helper()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: o, Replace: replace}}})
+	s.propose(fsmpb.NewCommand(&fsmpb.PutObject{Object: o, Replace: replace}))
 }
 
 // register registers a Kubernetes cluster or replaces its kubeconfig.
@@ -196,7 +196,7 @@ func (s *scene) refer(cloud string, k int) {
 
 func (s *scene) act(cloud string, action fsmpb.ActOnCloud_Action) {
 	s.t.Helper()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: action}}})
+	s.propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: action}))
 }
 
 func (s *scene) instantiate(clouds ...string) {

@@ -27,7 +27,7 @@ func (s *scene) actWith(cloud string, action fsmpb.ActOnCloud_Action, meanwhile 
 	if meanwhile != nil {
 		meanwhile()
 	}
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: act}})
+	s.propose(fsmpb.NewCommand(act))
 }
 
 // requireKey checks that a cloud has a key of its generation that can be decrypted, and requests

@@ -115,7 +115,7 @@ func (o *observer) propose(ctx context.Context, batch []*observation) error {
 		c.Observations = append(c.Observations, s.CertificateObservation)
 	}
 	_, err := o.session.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller(), Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: c},
+		Caller: controllerCaller(), Body: fsmpb.BodyOf(c),
 	})
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.StaleGeneration)) {
 		return fmt.Errorf("propose certificate status: %w", err)

@@ -87,7 +87,7 @@ func (s *scene) nameInKubernetes(c *kubernetes.Clientset) string {
 
 func (s *scene) setSuspension(set *fsmpb.SetSuspension) {
 	s.t.Helper()
-	s.propose(&fsmpb.Command{Body: &fsmpb.Command_SetSuspension{SetSuspension: set}})
+	s.propose(fsmpb.NewCommand(set))
 }
 
 func testTeam(t *testing.T, s *scene) {

@@ -38,7 +38,7 @@ func (s *Secrets) PutCluster(
 	id := seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName())
 	return s.put(ctx, seal.KindKubeconfig, id, kubeconfig, func(sealed []byte) *fsmpb.Command {
 		cluster.Sealed = sealed
-		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}}
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)}
 	})
 }
 
@@ -50,7 +50,7 @@ func (s *Secrets) PutProvider(
 	provider := put.GetObject().GetProvider()
 	return s.put(ctx, seal.KindRsync, provider.GetMetadata().GetName(), config, func(sealed []byte) *fsmpb.Command {
 		provider.Rsync.Sealed = sealed
-		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_PutObject{PutObject: put}}
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)}
 	})
 }
 

@@ -20,7 +20,7 @@ func TestOnlyClustersThatCanHaveTokensOfPeopleAreSwept(t *testing.T) {
 		o := newObservation(row(), fsmpb.CertificateObservation_KIND_APPLIED, reason{})
 		o.Revision = row().GetWanted()
 		observe := &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}}
-		s.propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveCertificates{ObserveCertificates: observe}})
+		s.propose(fsmpb.NewCommand(observe))
 	}
 	update := func(users map[string]*fsmpb.Identity) {
 		s.put(true, &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{

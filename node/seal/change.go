@@ -89,10 +89,10 @@ func (s *Sealer) changeOnce(
 	}
 	_, err = p.Propose(ctx, &fsmpb.Command{
 		Caller: requester.Caller, RequestId: requester.RequestID, KeyringRestore: RestoreOf(view),
-		Body: &fsmpb.Command_UpdateKeyring{UpdateKeyring: &fsmpb.UpdateKeyring{
+		Body: fsmpb.BodyOf(&fsmpb.UpdateKeyring{
 			Sealed: record, Revision: view.Meta().GetSeal().GetRevision(), Change: kind, Key: key,
 			CurrentVersion: r.current, OldestVersion: r.keys.versions()[0],
-		}},
+		}),
 	})
 	if err != nil {
 		return fmt.Errorf("change the keyring: %w", err)

@@ -49,7 +49,7 @@ func newSolo(t *testing.T, keks ...KEK) (*solo, *Sealer) {
 	require.NoError(t, err)
 	seed, err := ring.Seal(KindSeed, SeedID, []byte("the seed"))
 	require.NoError(t, err)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: seed, Fingerprint: "f"}}})
+	s.do(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: seed, Fingerprint: "f"}))
 	s.bring(ring, 1)
 	s.bring(ring, 2)
 	s.describe(ring)
@@ -62,9 +62,9 @@ func (s *solo) bring(ring *Keyring, n byte) {
 	s.t.Helper()
 	sealed, err := ring.Seal(KindKey, hex.EncodeToString(pubkeyOf(n)), []byte{n, n, n})
 	require.NoError(s.t, err)
-	s.do(&fsmpb.Command{KeyringRestore: RestoreOf(s.View()), Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	s.do(&fsmpb.Command{KeyringRestore: RestoreOf(s.View()), Body: fsmpb.BodyOf(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkeyOf(n), Sealed: sealed}},
-	}}})
+	})})
 }
 
 // announce records a member's key-encryption keys.
@@ -72,9 +72,9 @@ func (s *solo) announce(id string, keks ...KEK) {
 	s.t.Helper()
 	v := NewSealer(nil, keks...)
 	v.identify(s.t.Context(), s.View())
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+	s.do(fsmpb.NewCommand(&fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: id, RaftAddress: "r", Keys: v.Announced()},
-	}}})
+	}))
 }
 
 // intact requires that a sealer can decrypt all secrets in the state.
@@ -150,9 +150,9 @@ func TestAutomaticRotation(t *testing.T) {
 	settle(t, s, v)
 
 	v.maxAge = time.Minute
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 59_000}}})
+	s.do(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 59_000}))
 	require.Equal(t, 1, settle(t, s, v))
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 1000}}})
+	s.do(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1000}))
 	settle(t, s, v)
 	require.EqualValues(t, 3, s.View().Meta().GetSeal().GetOldestVersion(), "too old")
 	intact(t, s.View(), v)
@@ -233,9 +233,9 @@ func TestRemovedKeyGetsNoNewSecrets(t *testing.T) {
 	require.NoError(t, v.Remove(t.Context(), s, Requester{}, idOf(t, a), true))
 	sealed, err := late.Seal(KindKey, hex.EncodeToString(pubkeyOf(9)), []byte{9})
 	require.NoError(t, err)
-	_, err = s.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	_, err = s.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkeyOf(9), Sealed: sealed}},
-	}}})
+	}))
 	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSeal))
 }
 
@@ -306,7 +306,7 @@ func TestFirstVersionIsChanged(t *testing.T) {
 	kek := kekOf(t, keyOf("a"))
 	s := &solo{t: t, State: &fsmtest.State{Machine: fsm.New()}}
 	s.BeginAs("n1-a", testCluster)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte(knownRecord)}}})
+	s.do(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte(knownRecord)}))
 	v := NewSealer(nil, kek)
 	require.NoError(t, v.Rotate(t.Context(), s, Requester{}))
 	require.NoError(t, NewSealer(nil, kek).Open(t.Context(), s.View()))

@@ -16,7 +16,7 @@ func (s *solo) describe(ring *Keyring) {
 	kubeconfig, err := ring.Seal(KindKubeconfig, KubeconfigID("cp", "k"), []byte("the kubeconfig"))
 	require.NoError(s.t, err)
 	named := func(name string) *fsmpb.Metadata { return &fsmpb.Metadata{Name: name} }
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	for _, o := range []*fsmpb.Object{
 		{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named("p")}}},
 		{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("cp")}}},
@@ -33,19 +33,17 @@ func (s *solo) describe(ring *Keyring) {
 		},
 		{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: "p", Cloud: "c", Metadata: named("u"), Namespace: "ns"}}},
 	} {
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: o}}})
+		s.do(fsmpb.NewCommand(&fsmpb.PutObject{Object: o}))
 	}
-	s.do(&fsmpb.Command{
-		Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: fsmpb.ActOnCloud_ACTION_INSTANTIATE}},
-	})
+	s.do(fsmpb.NewCommand(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: fsmpb.ActOnCloud_ACTION_INSTANTIATE}))
 	for _, u := range fsm.PlannedSettings(s.View().Cloud("p", "c")).GetUsers() {
 		g := u.GetGeneration()
 		key, err := ring.Seal(KindCloudKey, CloudKeyID("p", "c", g), []byte("the key"))
 		require.NoError(s.t, err)
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallCloudKey{InstallCloudKey: &fsmpb.InstallCloudKey{
+		s.do(fsmpb.NewCommand(&fsmpb.InstallCloudKey{
 			Project: "p", Cloud: "c", Generation: g,
 			Key: &fsmpb.CloudKey{Sealed: key, PublicKey: []byte("p"), Request: []byte("r"), CommonName: "u:1"},
-		}}})
+		}))
 	}
 }
 

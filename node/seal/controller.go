@@ -116,7 +116,7 @@ func (s *Sealer) createKeyring(ctx context.Context, p Proposer) error {
 	}
 	_, err = p.Propose(ctx, &fsmpb.Command{
 		Caller: controllerRequester().Caller, KeyringRestore: RestoreOf(view),
-		Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: record}},
+		Body: fsmpb.BodyOf(&fsmpb.InstallKeyring{Sealed: record}),
 	})
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.KeyringExists)) {
 		return fmt.Errorf("install keyring: %w", err)
@@ -187,7 +187,7 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		}
 		c.Records = append(c.Records, r)
 	}
-	body := &fsmpb.Command_Reseal{Reseal: c}
+	body := fsmpb.BodyOf(c)
 	_, err = p.Propose(ctx, &fsmpb.Command{Caller: controllerRequester().Caller, KeyringRestore: RestoreOf(view), Body: body})
 	if err != nil {
 		return fmt.Errorf("re-encrypt: %w", err)

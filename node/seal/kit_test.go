@@ -87,13 +87,11 @@ func unhex(t *testing.T, digits string) []byte {
 // stateWith returns a state with this keyring, if it is not nil.
 func stateWith(t *testing.T, keyring []byte) *fsm.View {
 	t.Helper()
-	commands := []*fsmpb.Command{{Version: 1, Body: &fsmpb.Command_BeginSession{
-		BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: testCluster},
-	}}}
+	commands := []*fsmpb.Command{{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: testCluster})}}
 	if keyring != nil {
 		commands = append(commands, &fsmpb.Command{
 			Version: 1, Session: 1,
-			Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: keyring}},
+			Body: fsmpb.BodyOf(&fsmpb.InstallKeyring{Sealed: keyring}),
 		})
 	}
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: commands})

@@ -19,12 +19,12 @@ func (s *solo) restoreOver(backup *fsm.View) {
 	_, err := backup.WriteTo(&data)
 	require.NoError(s.t, err)
 	sum := sha256.Sum256(data.Bytes())
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}}})
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	s.do(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data.Bytes()}))
+	s.do(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: backup.Meta().GetAppliedIndex(), ClusterId: testCluster, Force: true,
 		RemovedKeks: RemovalsOf(s.View()).Since(RemovalsOf(backup)),
-	}}})
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1-a"}}})
+	}))
+	s.do(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n1-a"}))
 }
 
 func TestKeysThatWereRemovedAfterTheBackupAreRemovedAgain(t *testing.T) {

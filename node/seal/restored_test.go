@@ -17,11 +17,11 @@ import (
 func (s *solo) restore(data []byte, index uint64) {
 	s.t.Helper()
 	sum := sha256.Sum256(data)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	s.do(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
+	s.do(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: index, ClusterId: testCluster, Force: true,
-	}}})
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1-a"}}})
+	}))
+	s.do(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n1-a"}))
 }
 
 // rotatedAfterBackup returns a cluster that rotated its data key after a backup, and a function that
@@ -29,7 +29,7 @@ func (s *solo) restore(data []byte, index uint64) {
 func rotatedAfterBackup(t *testing.T, kek KEK) (s *solo, leader *Sealer, goBack func()) {
 	t.Helper()
 	s, leader = newSolo(t, kek)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	var data bytes.Buffer
 	view := s.View()
 	_, err := view.WriteTo(&data)
@@ -59,9 +59,9 @@ func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 	_, err := ProposeSealed(t.Context(), leader, s, func(ring *Keyring) (*fsmpb.Command, error) {
 		tried++
 		sealed, err := ring.Seal(KindKey, id, []byte("secret"))
-		return &fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		return fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: sealed}},
-		}}}, err
+		}), err
 	})
 	require.NoError(t, err)
 	require.Equal(t, 2, tried)
@@ -77,7 +77,7 @@ func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 func TestKeyringOfALostHistory(t *testing.T) {
 	t.Parallel()
 	s, leader := newSolo(t, kekOf(t, keyOf("a")))
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	var data bytes.Buffer
 	view := s.View()
 	_, err := view.WriteTo(&data)

@@ -16,10 +16,10 @@ func TestRotationReencryptsConnectionToRsync(t *testing.T) {
 	require.NoError(t, err)
 	old, err := ring.Seal(KindRsync, "edge", []byte("the password"))
 	require.NoError(t, err)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Provider{
+	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+	s.do(fsmpb.NewCommand(&fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Provider{
 		Provider: &fsmpb.ClusterProvider{Metadata: &fsmpb.Metadata{Name: "edge"}, Rsync: &fsmpb.Rsync{Sealed: old}},
-	}}}}})
+	}}}))
 	require.NoError(t, v.Rotate(t.Context(), s, controllerRequester()))
 	require.NoError(t, v.reencrypt(t.Context(), s))
 	require.NoError(t, v.prune(t.Context(), s))

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -41,22 +40,9 @@ func newKeyCommands(n proposer, count int) keyCommands {
 	return k
 }
 
-// commandOf returns the command that has this body.
-func commandOf(body proto.Message) *fsmpb.Command {
-	c := &fsmpb.Command{}
-	fields := c.ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); f.Message() == body.ProtoReflect().Descriptor() {
-			c.ProtoReflect().Set(f, protoreflect.ValueOfMessage(body.ProtoReflect()))
-			break
-		}
-	}
-	return c
-}
-
-func (k keyCommands) send(ctx context.Context, bodies ...proto.Message) error {
+func (k keyCommands) send(ctx context.Context, bodies ...fsmpb.Body) error {
 	for _, body := range bodies {
-		result, err := propose(ctx, k, commandOf(body))
+		result, err := propose(ctx, k, fsmpb.NewCommand(body))
 		decisions, _ := result.(fsm.SignatureDecisions)
 		if refusal := cmp.Or(decisions...); refusal != nil {
 			err = refusal
@@ -69,7 +55,7 @@ func (k keyCommands) send(ctx context.Context, bodies ...proto.Message) error {
 }
 
 // inParts returns one command for each part of the keys.
-func (k keyCommands) inParts(size int, body func(part [][]byte) proto.Message) (bodies []proto.Message) {
+func (k keyCommands) inParts(size int, body func(part [][]byte) fsmpb.Body) (bodies []fsmpb.Body) {
 	for part := range slices.Chunk(k.keys, size) {
 		bodies = append(bodies, body(part))
 	}
@@ -93,32 +79,32 @@ func externalPool(name string, copies uint32) *fsmpb.PutPool {
 	}}
 }
 
-func (k keyCommands) imports() []proto.Message {
+func (k keyCommands) imports() []fsmpb.Body {
 	sealed := make([]byte, sealedKeyBytes)
 	binary.BigEndian.PutUint32(sealed, 1) // the version of the data key
-	return k.inParts(keysPerCommand, func(part [][]byte) proto.Message {
+	return k.inParts(keysPerCommand, func(part [][]byte) fsmpb.Body {
 		keys := each(part, func(pubkey []byte) *fsmpb.ImportedKey { return &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: sealed} })
 		return &fsmpb.ImportKeys{Keys: keys, Pool: benchPool, ReadsChain: true}
 	})
 }
 
-func (k keyCommands) foundDeposits() []proto.Message {
-	return k.inParts(keysPerCommand, func(part [][]byte) proto.Message { return &fsmpb.ObserveImports{Deposited: part} })
+func (k keyCommands) foundDeposits() []fsmpb.Body {
+	return k.inParts(keysPerCommand, func(part [][]byte) fsmpb.Body { return &fsmpb.ObserveImports{Deposited: part} })
 }
 
-func (k keyCommands) confirmations() []proto.Message {
+func (k keyCommands) confirmations() []fsmpb.Body {
 	proof := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "bench"}
-	return each(k.keys, func(pubkey []byte) proto.Message {
+	return each(k.keys, func(pubkey []byte) fsmpb.Body {
 		return &fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence(), Proof: proof, WaitMs: quarantineMS}
 	})
 }
 
 // endOfQuarantine also lets the time pass in which the signer refuses keys that another client had.
-func endOfQuarantine() []proto.Message {
-	return slices.Repeat([]proto.Message{&fsmpb.Tick{ElapsedMs: 5000}}, 2*quarantineMS/5000)
+func endOfQuarantine() []fsmpb.Body {
+	return slices.Repeat([]fsmpb.Body{&fsmpb.Tick{ElapsedMs: 5000}}, 2*quarantineMS/5000)
 }
 
-func (k keyCommands) signerAllocations() (bodies []proto.Message) {
+func (k keyCommands) signerAllocations() (bodies []fsmpb.Body) {
 	for i := range len(k.keys) / keysOfHolder {
 		bodies = append(bodies, &fsmpb.AllocateToSigner{Pod: benchPod(fmt.Sprintf(holderName, i)), Keys: keysOfHolder, Pool: benchPool})
 	}
@@ -126,10 +112,10 @@ func (k keyCommands) signerAllocations() (bodies []proto.Message) {
 }
 
 // attestations lets every key that a pod has attest in an epoch.
-func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []proto.Message {
+func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []fsmpb.Body {
 	slot := epoch * slotsPerEpoch
 	vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: pseudorandom(epoch, 32)}
-	return k.inParts(keysPerEntry, func(part [][]byte) proto.Message {
+	return k.inParts(keysPerEntry, func(part [][]byte) fsmpb.Body {
 		request := &fsmpb.SigningRequest{Attestation: vote, AttestationSlot: slot}
 		var ofPod *fsmpb.KeysOfPod
 		for _, pubkey := range part {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
@@ -19,7 +17,7 @@ import (
 // keyStep is a step in the life of all keys. It returns its commands for the present state.
 type keyStep struct {
 	name     string
-	commands func() []proto.Message
+	commands func() []fsmpb.Body
 }
 
 // measureManyKeys measures how the work of one state machine grows with the keys.
@@ -64,29 +62,29 @@ func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) 
 	return figures, nil
 }
 
-func fixed(name string, commands ...proto.Message) keyStep {
-	return keyStep{name, func() []proto.Message { return commands }}
+func fixed(name string, commands ...fsmpb.Body) keyStep {
+	return keyStep{name, func() []fsmpb.Body { return commands }}
 }
 
-func (k keyCommands) step(name string, body func(part [][]byte) proto.Message) keyStep {
+func (k keyCommands) step(name string, body func(part [][]byte) fsmpb.Body) keyStep {
 	const keysPerPart = 500
-	return keyStep{name, func() []proto.Message { return k.inParts(keysPerPart, body) }}
+	return keyStep{name, func() []fsmpb.Body { return k.inParts(keysPerPart, body) }}
 }
 
 // podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool has no free keys.
 var podWaits = fixed("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
 
 func (k keyCommands) podLeaves() keyStep {
-	return keyStep{"", func() []proto.Message {
-		return []proto.Message{releaseOf("waiting", k.View().Allocation("bench", "waiting").GetFence()).GetRelease()}
+	return keyStep{"", func() []fsmpb.Body {
+		return []fsmpb.Body{releaseOf("waiting", k.View().Allocation("bench", "waiting").GetFence()).GetRelease()}
 	}}
 }
 
 func lifeOfImportedKeys(k keyCommands) []keyStep {
-	pause := func(part [][]byte) proto.Message {
+	pause := func(part [][]byte) fsmpb.Body {
 		return &fsmpb.PauseSigning{Targets: each(part, fsm.KeyTarget), Reason: "bench"}
 	}
-	resume := func(part [][]byte) proto.Message { return &fsmpb.ResumeSigning{Targets: each(part, fsm.KeyTarget)} }
+	resume := func(part [][]byte) fsmpb.Body { return &fsmpb.ResumeSigning{Targets: each(part, fsm.KeyTarget)} }
 	return []keyStep{
 		podWaits,
 		{"import", k.imports},
@@ -103,7 +101,7 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 		{"", endOfQuarantine},
 		{"allocate to signers", k.signerAllocations},
 		podWaits,
-		{"attest", func() []proto.Message { return k.attestations(100, keysOfHolder) }},
+		{"attest", func() []fsmpb.Body { return k.attestations(100, keysOfHolder) }},
 		{"release signers", k.releases},
 		k.podLeaves(),
 		{"allocate keystores", k.keystoreAllocations},
@@ -113,10 +111,10 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 		k.podLeaves(),
 		fixed("share the pool", externalPool(benchPool, 2)),
 		fixed("stop sharing it", externalPool(benchPool, 0)),
-		k.step("move", func(part [][]byte) proto.Message { return &fsmpb.MoveKeys{Pubkeys: part, Pool: "other"} }),
+		k.step("move", func(part [][]byte) fsmpb.Body { return &fsmpb.MoveKeys{Pubkeys: part, Pool: "other"} }),
 		podWaits,
 		k.step("allow exits", allowExits),
-		k.step("export", func(part [][]byte) proto.Message { return &fsmpb.ExportKeys{Pubkeys: part, ExportId: "bench"} }),
+		k.step("export", func(part [][]byte) fsmpb.Body { return &fsmpb.ExportKeys{Pubkeys: part, ExportId: "bench"} }),
 	}
 }
 
@@ -130,14 +128,14 @@ func lifeOfOfferedKeys(k keyCommands) []keyStep {
 	}
 	return []keyStep{
 		podWaits,
-		k.step("offer", func(part [][]byte) proto.Message {
+		k.step("offer", func(part [][]byte) fsmpb.Body {
 			count := uint32(len(part)) //nolint:gosec // a count
 			offer := &fsmpb.OfferKeys{Pool: benchPool, Id: fmt.Sprint("from-", next), Count: count, FirstIndex: next, Pubkeys: part}
 			next += uint64(count)
 			return offer
 		}),
-		k.step("accept deposits", func(part [][]byte) proto.Message { return &fsmpb.ObserveOffers{Found: each(part, found)} }),
-		k.step("retire", func(part [][]byte) proto.Message { return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited} }),
+		k.step("accept deposits", func(part [][]byte) fsmpb.Body { return &fsmpb.ObserveOffers{Found: each(part, found)} }),
+		k.step("retire", func(part [][]byte) fsmpb.Body { return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited} }),
 	}
 }
 
@@ -148,7 +146,7 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 	pool.Settings.SharedKeys = uint32(len(k.keys)) //nolint:gosec // a count
 	var next, nonce uint64
 	var signed []*fsmpb.SignDeposits
-	observe := func() (bodies []proto.Message) {
+	observe := func() (bodies []fsmpb.Body) {
 		for _, sign := range signed {
 			for _, kind := range []fsmpb.Observation_Kind{fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL} {
 				bodies = append(bodies, observeDeposits(sign, kind).GetObserveDeposits())
@@ -158,12 +156,12 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 	}
 	return []keyStep{
 		fixed("", pool, &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: 1, Pool: "other"}),
-		k.step("generate", func(part [][]byte) proto.Message {
+		k.step("generate", func(part [][]byte) fsmpb.Body {
 			generate := &fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: part}
 			next += uint64(len(part))
 			return generate
 		}),
-		k.step("sign deposits", func(part [][]byte) proto.Message {
+		k.step("sign deposits", func(part [][]byte) fsmpb.Body {
 			sign := &fsmpb.SignDeposits{ChainId: stateChain, Account: stateAccount}
 			for _, pubkey := range part {
 				sign.Deposits = append(sign.Deposits, signedDeposit(pubkey, fsm.CredentialsOf(pool.GetSettings()), nonce))
@@ -176,24 +174,24 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 	}
 }
 
-func importHistories(part [][]byte) proto.Message {
+func importHistories(part [][]byte) fsmpb.Body {
 	return &fsmpb.ImportHistory{Histories: each(part, func(pubkey []byte) *fsmpb.SigningHistory {
 		return &fsmpb.SigningHistory{Pubkey: pubkey, Attestation: &fsmpb.SignedAttestation{Source: 1, Target: 2}}
 	})}
 }
 
-func observeValidators(part [][]byte) proto.Message {
+func observeValidators(part [][]byte) fsmpb.Body {
 	return &fsmpb.ObserveValidators{Validators: each(part, func(pubkey []byte) *fsmpb.Validator {
 		return &fsmpb.Validator{Pubkey: pubkey, Status: "active_ongoing", EffectiveBalanceGwei: stakeGwei}
 	})}
 }
 
-func allowExits(part [][]byte) proto.Message {
+func allowExits(part [][]byte) fsmpb.Body {
 	exits := each(part, func(pubkey []byte) *fsmpb.AllowExits_Exit { return &fsmpb.AllowExits_Exit{Pubkey: pubkey} })
 	return &fsmpb.AllowExits{Exits: exits, MaxPerDay: 1 << 20}
 }
 
-func (k keyCommands) reseal(part [][]byte) proto.Message {
+func (k keyCommands) reseal(part [][]byte) fsmpb.Body {
 	return &fsmpb.Reseal{Records: each(part, func(pubkey []byte) *fsmpb.Resealed {
 		old := k.View().Key(pubkey).GetSealed()
 		sum := sha256.Sum256(old)
@@ -201,14 +199,14 @@ func (k keyCommands) reseal(part [][]byte) proto.Message {
 	})}
 }
 
-func (k keyCommands) waivers() []proto.Message {
-	return each(k.keys, func(pubkey []byte) proto.Message {
+func (k keyCommands) waivers() []fsmpb.Body {
+	return each(k.keys, func(pubkey []byte) fsmpb.Body {
 		return &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence()}
 	})
 }
 
 // keystoreAllocations gives few keys to each of many pods.
-func (k keyCommands) keystoreAllocations() (bodies []proto.Message) {
+func (k keyCommands) keystoreAllocations() (bodies []fsmpb.Body) {
 	const keysPerPod = 4
 	for i := range len(k.keys) / keysPerPod {
 		bodies = append(bodies, &fsmpb.Allocate{Pod: benchPod(fmt.Sprint("keystores-", i)), Keys: keysPerPod, Pool: benchPool})
@@ -216,7 +214,7 @@ func (k keyCommands) keystoreAllocations() (bodies []proto.Message) {
 	return bodies
 }
 
-func (k keyCommands) releases() (bodies []proto.Message) {
+func (k keyCommands) releases() (bodies []fsmpb.Body) {
 	for a := range k.View().Allocations() {
 		release := releaseOf(a.GetPod().GetName(), a.GetFence()).GetRelease()
 		release.WaitMs = quarantineMS

@@ -115,9 +115,9 @@ func (l *nodeClient) timed(op func() error) error {
 func (l *nodeClient) allocateAndRelease(ctx context.Context, pod string) error {
 	var fence uint64
 	err := l.timed(func() error {
-		value, err := propose(ctx, l.node, &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+		value, err := propose(ctx, l.node, fsmpb.NewCommand(&fsmpb.Allocate{
 			Pod: &fsmpb.Pod{Namespace: "bench", Name: pod, Uid: pod + "-uid"}, Keys: 1,
-		}}})
+		}))
 		if err != nil {
 			return err
 		}
@@ -138,10 +138,10 @@ func (l *nodeClient) allocateAndRelease(ctx context.Context, pod string) error {
 }
 
 func releaseOf(pod string, fence uint64) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	return fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "bench", Pod: pod, PodUid: pod + "-uid", Fence: fence, Code: "released", Detail: "by bench",
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "bench"},
-	}}}
+	})
 }
 
 // propose adds a caller and a request ID, as the API does, so that audit records have the usual size.

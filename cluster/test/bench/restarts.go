@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
@@ -151,7 +151,7 @@ func importAndAllocate(ctx context.Context, k keyCommands) error {
 	if err := k.send(ctx, externalPool(benchPool, 0)); err != nil {
 		return err
 	}
-	for _, commands := range []func() []proto.Message{k.imports, k.foundDeposits, k.confirmations, endOfQuarantine, k.signerAllocations} {
+	for _, commands := range []func() []fsmpb.Body{k.imports, k.foundDeposits, k.confirmations, endOfQuarantine, k.signerAllocations} {
 		var all errgroup.Group
 		all.SetLimit(confirmsAtOnce)
 		for _, body := range commands() {

@@ -60,9 +60,9 @@ func initState(ctx context.Context, n proposer) error {
 	if err := installSeed(ctx, n); err != nil {
 		return err
 	}
-	return apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{Account: &fsmpb.Account{
+	return apply(ctx, n, fsmpb.NewCommand(&fsmpb.OpenAccount{Account: &fsmpb.Account{
 		ChainId: stateChain, GenesisHash: make([]byte, 32), Address: stateAccount,
-	}}}})
+	}}))
 }
 
 // releaseToPool releases the keys of the other pods. It must run last: later requests would take
@@ -108,9 +108,9 @@ func allocateBatch(ctx context.Context, n proposer, pod string, keys int, held b
 // setMembers records API addresses, without which nodes are not ready.
 func setMembers(ctx context.Context, n proposer, servers []nodeServer) error {
 	for _, s := range servers {
-		err := apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+		err := apply(ctx, n, fsmpb.NewCommand(&fsmpb.SetMember{
 			Member: &fsmpb.Member{NodeId: s.ID, RaftAddress: s.Address, ApiUrl: "http://" + s.ID + ".test"},
-		}}})
+		}))
 		if err != nil {
 			return err
 		}
@@ -119,9 +119,9 @@ func setMembers(ctx context.Context, n proposer, servers []nodeServer) error {
 }
 
 func allocation(pod string, keys uint32) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	return fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: "bench", Name: pod, Uid: pod + "-uid"}, Keys: keys,
-	}}}
+	})
 }
 
 func apply(ctx context.Context, n proposer, c *fsmpb.Command) error {
@@ -135,10 +135,10 @@ func installSeed(ctx context.Context, n proposer) error {
 		return nil
 	}
 	return errors.Join(
-		apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}}),
-		apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{
+		apply(ctx, n, fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})),
+		apply(ctx, n, fsmpb.NewCommand(&fsmpb.InstallSeed{
 			Sealed: append(binary.BigEndian.AppendUint32(nil, 1), "seed"...), Fingerprint: "bench",
-		}}}),
+		})),
 	)
 }
 
@@ -148,7 +148,7 @@ func generateMissingKeys(ctx context.Context, n proposer) error {
 	for i := range uint64(n.View().Shortfall()) { //nolint:gosec // a count
 		c.Pubkeys = append(c.Pubkeys, pseudorandom(c.GetFirstIndex()+i, fsm.PubkeyLength))
 	}
-	return apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: c}})
+	return apply(ctx, n, fsmpb.NewCommand(c))
 }
 
 // pseudorandom returns bytes that are distributed like those of public keys and hashes.
@@ -179,7 +179,7 @@ func signPlanned(ctx context.Context, n proposer) (*fsmpb.SignDeposits, error) {
 		sign.Deposits = append(sign.Deposits, signedDeposit(d.GetPubkey(), make([]byte, 32), nonce))
 		nonce++
 	}
-	return sign, apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: sign}})
+	return sign, apply(ctx, n, fsmpb.NewCommand(sign))
 }
 
 func signedDeposit(pubkey, credentials []byte, nonce uint64) *fsmpb.SignedDeposit {
@@ -198,5 +198,5 @@ func observeDeposits(sign *fsmpb.SignDeposits, kind fsmpb.Observation_Kind) *fsm
 			BlockNumber: s.GetAttempt().GetNonce(), BlockHash: pseudorandom(s.GetAttempt().GetNonce()+1, 32),
 		})
 	}
-	return &fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: seen}}
+	return fsmpb.NewCommand(seen)
 }

@@ -37,10 +37,10 @@ func TestPageOfACloud(t *testing.T) {
 		{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: cloud}}, Replace: true},
 		{Object: &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: quota}}},
 	} {
-		f.Must(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: put}})
+		f.Must(fsmpb.NewCommand(put))
 	}
 	east := &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: f.View().ClusterReference("retail", "cache", "east")}}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_DeleteObject{DeleteObject: &fsmpb.DeleteObject{Object: east}}})
+	f.Must(fsmpb.NewCommand(&fsmpb.DeleteObject{Object: east}))
 	b.sees("5 pending changes", "User bob added", "Reference east removed")
 	b.check("cloud")
 

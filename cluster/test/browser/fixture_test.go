@@ -64,10 +64,10 @@ func newFixture(t *testing.T, change ...func(*api.Config)) *fixture {
 	t.Helper()
 	f := &fixture{State: apitest.NewState("ks-0", "cluster-1", time.Now().Add(-time.Hour).UnixMilli())}
 	f.RaiseFeatureLevel()
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("seed"), Fingerprint: "test"}}})
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	f.Must(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte("seed"), Fingerprint: "test"}))
+	f.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: apitest.ChainID, Address: apitest.Account[:], GenesisHash: make([]byte, 32)},
-	}}})
+	}))
 	cfg := api.Config{
 		HTTP: httpserver.Config{Node: f}, Validators: validators.Config{Sealer: apitest.Sealer{}, Witness: validators.WitnessOperator},
 		Clouds: apitest.CloudSecrets{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
@@ -94,7 +94,7 @@ func (f *fixture) token(role string, namespaces ...string) string {
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
 	stored := &fsmpb.Token{Name: "the-" + role, Role: role, Namespaces: namespaces, Sha256: hash[:]}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: stored}}})
+	f.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: stored}))
 	return token
 }
 
@@ -105,16 +105,12 @@ func pubkey(index uint64) []byte {
 
 // request plans the deposits of a pod.
 func (f *fixture) request(namespace, name string, keys uint32) {
-	f.Must(&fsmpb.Command{
-		Body: &fsmpb.Command_Allocate{
-			Allocate: &fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"}, Keys: keys},
-		},
-	})
+	f.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"}, Keys: keys}))
 	c := &fsmpb.GenerateKeys{FirstIndex: f.View().Meta().GetNextIndex()}
 	for i := range uint64(keys) {
 		c.Pubkeys = append(c.Pubkeys, pubkey(c.GetFirstIndex()+i))
 	}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: c}})
+	f.Must(fsmpb.NewCommand(c))
 }
 
 // pay signs the planned deposits and takes them through these steps.
@@ -128,7 +124,7 @@ func (f *fixture) pay(steps ...fsmpb.Observation_Kind) {
 		})
 		nonce++
 	}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: c}})
+	f.Must(fsmpb.NewCommand(c))
 	signed := slices.Collect(f.View().DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_SIGNED))
 	for _, step := range steps {
 		f.ObserveDeposits(step, signed...)
@@ -147,7 +143,7 @@ func (f *fixture) assign(namespace, name, kubernetesNode string, keys uint32) {
 			Pubkey: key, Status: "active_ongoing", Index: firstValidator + f.View().Key(key).GetIndex(), EffectiveBalanceGwei: 32e9,
 		})
 	}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: active}})
+	f.Must(fsmpb.NewCommand(active))
 	f.observe(namespace, name, &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Node: kubernetesNode})
 }
 
@@ -155,9 +151,7 @@ func (f *fixture) observe(namespace, name string, o *fsmpb.PodObservation) {
 	a := f.View().Allocation(namespace, name)
 	o.Pod = a.GetPod()
 	o.Fence = a.GetFence()
-	f.Must(&fsmpb.Command{
-		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
-	})
+	f.Must(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}))
 }
 
 // markup is in everything that Kubernetes reports.
@@ -176,11 +170,7 @@ func (f *fixture) addPods() {
 	f.request("core", "lighthouse-3", 1)
 	f.pay(fsmpb.Observation_KIND_SENT)
 	f.request("partner", "prysm-0", 2)
-	f.Must(&fsmpb.Command{
-		Body: &fsmpb.Command_SetDepositStatus{
-			SetDepositStatus: &fsmpb.SetDepositStatus{Code: "daily-limit", Detail: "16 deposits were signed in 24 hours"},
-		},
-	})
+	f.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: "daily-limit", Detail: "16 deposits were signed in 24 hours"}))
 }
 
 // addClouds adds a cloud that is ready and one that is not.
@@ -204,7 +194,7 @@ func (f *fixture) addClouds(t *testing.T) {
 		cluster := &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
 			Provider: "own", Metadata: &fsmpb.Metadata{Name: name}, Server: "https://" + name + ".example:6443", Sealed: []byte("kubeconfig"),
 		}}
-		f.Must(&fsmpb.Command{Body: &fsmpb.Command_PutObject{PutObject: &fsmpb.PutObject{Object: &fsmpb.Object{Kind: cluster}}}})
+		f.Must(fsmpb.NewCommand(&fsmpb.PutObject{Object: &fsmpb.Object{Kind: cluster}}))
 	}
 	for _, cloud := range []string{"cache", "shop"} {
 		const clouds = "projects/retail/logical-clouds"

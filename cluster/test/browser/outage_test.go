@@ -52,10 +52,10 @@ func TestRefusedRefreshIsNotTakenForADeadNode(t *testing.T) {
 	b.signIn(f.token("viewer", "core"))
 	b.open(b.allViews()["key"])
 	b.offline.Store(true)
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	f.Must(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "core", Pod: "lighthouse-0", Fence: f.View().Allocation("core", "lighthouse-0").GetFence(),
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}}})
+	}))
 	b.value(skipAMinute)
 	b.hasHeadline("This page is out of date")
 	b.sees("you have no access to it")

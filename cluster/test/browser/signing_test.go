@@ -52,12 +52,12 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	go reports.Run(t.Context(), func() node.Status { return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}} })
 	f.assign("core", "files-0", "kube-1", 4)
 	f.assign("core", "earlier", "kube-1", 4)
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	f.Must(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "core", Pod: "earlier", Fence: f.View().Allocation("core", "earlier").GetFence(),
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}}})
+	}))
 	pod := &fsmpb.Pod{Namespace: "core", Name: "remote-0", Uid: "r"}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{Pod: pod, Keys: 4}}})
+	f.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 4}))
 	b := newTab(t, f.url)
 	b.signIn(f.token("operator"))
 	b.open("/ui/overview")
@@ -83,17 +83,17 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.check("pause-dialog")
 
 	imported := pubkey(1000)
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+	f.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: imported, Sealed: []byte("secret")}},
-	}}})
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	}))
+	f.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 		Pubkey: imported, Fence: f.View().Key(imported).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: true,
-	}}})
+	}))
 	found := &fsmpb.ObserveActivity{Epoch: 41_230}
 	for _, key := range [][]byte{imported, pubkey(4)} {
 		found.Active = append(found.Active, &fsmpb.ObserveActivity_Finding{Pubkey: key, ProvenWallMs: f.View().Key(key).GetProvenWallMs()})
 	}
-	f.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: found}})
+	f.Must(fsmpb.NewCommand(found))
 	b.open("/assignments?by=key")
 	b.sees("Runs elsewhere", "Paused")
 	b.check("runs-elsewhere-keys")

@@ -198,8 +198,8 @@ func (c *cluster) leader() *node.Node { return c.members[2].node }
 func (c *cluster) bootstrap() {
 	require.NoError(c, c.leader().Bootstrap([]raft.Server{c.members[0].raft, c.members[1].raft, c.members[2].raft}))
 	require.Eventually(c, c.leader().Leads, rafttest.Patience, 10*time.Millisecond)
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+	c.must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+	c.must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 }
 
 func (c *cluster) must(cmd *fsmpb.Command) {
@@ -211,9 +211,9 @@ func (c *cluster) must(cmd *fsmpb.Command) {
 // setRecipient creates or changes the pool "own", and returns its fee recipient.
 func (c *cluster) setRecipient(filler byte) string {
 	address := slices.Repeat([]byte{filler}, 20)
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "own", Settings: &fsmpb.PoolSettings{
+	c.must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "own", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, FeeRecipient: address,
-	}}}})
+	}}))
 	return fmt.Sprintf("0x%x", address)
 }
 
@@ -225,18 +225,18 @@ func (c *cluster) createKeys() {
 		imported = append(imported, &fsmpb.ImportedKey{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}})
 		c.keys = append(c.keys, key.String())
 	}
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Pool: "own", Keys: imported}}})
+	c.must(fsmpb.NewCommand(&fsmpb.ImportKeys{Pool: "own", Keys: imported}))
 	var confirming sync.WaitGroup
 	for _, k := range imported {
 		stopped := &fsmpb.ConfirmStopped{
 			Pubkey: k.GetPubkey(), Fence: c.leader().View().Key(k.GetPubkey()).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}
-		confirming.Go(func() { c.must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: stopped}}) })
+		confirming.Go(func() { c.must(fsmpb.NewCommand(stopped)) })
 	}
 	confirming.Wait()
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+	c.must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 		Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "p"}, Pool: "own", Keys: keyCount,
-	}}})
+	}))
 }
 
 // plainKeys is never sealed, and gives every key the same secret.

@@ -57,7 +57,7 @@ func callWithJSON[T any](c *cluster, call func(*T), text string) {
 func (c *cluster) afterLostBlock(through *member) (loser, twin pod) {
 	settings := proto.CloneOf(c.leader().View().Pool("own").GetSettings())
 	settings.Copies = 2
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "own", Settings: settings}}})
+	c.must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "own", Settings: settings}))
 	loser = c.joinPool("loser", through)
 	twin = c.joinPool("twin", c.members[1])
 	c.goTo(lostSlot, 0)

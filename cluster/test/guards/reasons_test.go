@@ -194,9 +194,9 @@ func secondBlock(slot int64) func(*cluster) answer {
 }
 
 func whilePaused(c *cluster) answer {
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+	c.must(fsmpb.NewCommand(&fsmpb.PauseSigning{
 		Reason: "test", Targets: []*fsmpb.PauseTarget{{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: c.keys[0]}},
-	}}})
+	}))
 	return c.pod().sign(c.rightVote())
 }
 

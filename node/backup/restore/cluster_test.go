@@ -84,7 +84,7 @@ func bootstrap(t *testing.T, keks ...seal.KEK) *cluster {
 		_, err := c.members[0].sealer.Keyring(c.members[0].View())
 		return err == nil
 	})
-	c.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	c.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	return c
 }
 
@@ -131,9 +131,9 @@ func (c *cluster) load() (stop func() int) {
 				if err != nil {
 					continue
 				}
-				_, err = leader.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+				_, err = leader.Propose(ctx, fsmpb.NewCommand(&fsmpb.ImportKeys{
 					Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: sealed}},
-				}}})
+				}))
 				if err == nil {
 					mu.Lock()
 					n++
@@ -198,7 +198,7 @@ func (c *cluster) agree() *fsm.View {
 // lives waits until the cluster accepts commands, encrypts secrets and creates backups.
 func (c *cluster) lives() {
 	c.t.Helper()
-	c.propose(&fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{}}})
+	c.propose(fsmpb.NewCommand(&fsmpb.SetSpareKeys{}))
 	for _, m := range c.members {
 		eventually(c.t, "unsealed", func() bool {
 			_, err := m.sealer.BackupKey(m.View(), backup.NewFileID())

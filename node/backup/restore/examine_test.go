@@ -18,8 +18,8 @@ import (
 func stateFile(t *testing.T, change func(stream []byte) []byte) []byte {
 	t.Helper()
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
-		{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}},
+		{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"})},
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: 1})},
 	}})
 	require.NoError(t, err)
 	m := fsm.New()
@@ -49,8 +49,8 @@ func TestExamine(t *testing.T) {
 	t.Parallel()
 	level1 := fsm.New()
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
-		{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c2"}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}},
+		{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c2"})},
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: 1})},
 	}})
 	require.NoError(t, err)
 	_, err = level1.Apply(1, 1, entry)
@@ -95,11 +95,11 @@ func TestAwaitLevel(t *testing.T) {
 	at := func(level uint32) *fsm.View {
 		m := fsm.New()
 		commands := []*fsmpb.Command{
-			{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}},
+			{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"})},
 		}
 		if level > 0 {
 			commands = append(commands, &fsmpb.Command{
-				Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}},
+				Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: level}),
 			})
 		}
 		entry, err := proto.Marshal(&fsmpb.Batch{Commands: commands})

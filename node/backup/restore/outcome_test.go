@@ -41,7 +41,7 @@ func (o *deposedLeader) Propose(_ context.Context, cmd *fsmpb.Command) (any, err
 func (o *deposedLeader) begin() {
 	o.session++
 	require.NoError(o.t,
-		o.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"}}}))
+		o.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c1"})))
 }
 
 func (o *deposedLeader) apply(cmd *fsmpb.Command) error {
@@ -70,7 +70,7 @@ func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
 				o := &deposedLeader{t: t, state: fsm.New(), last: last}
 				o.begin()
 				require.NoError(t,
-					o.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}}))
+					o.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1})))
 				began := time.Now()
 				done, err := f.Restore(t.Context(), o, Requester{}, Options{})
 				require.Less(t, time.Since(began), time.Second)

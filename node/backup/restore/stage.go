@@ -120,7 +120,7 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 			return err
 		}
 		cmd := command()
-		cmd.Body = &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]}}
+		cmd.Body = fsmpb.BodyOf(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]})
 		switch err := repeat(ctx, p, cmd, partTries); {
 		case errors.Is(err, node.ErrUnknownOutcome):
 			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not replaced, so the restore
@@ -155,7 +155,7 @@ func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Com
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	cmd := command()
-	cmd.Body = &fsmpb.Command_FinishRestore{FinishRestore: f.command(p.View(), id, w)}
+	cmd.Body = fsmpb.BodyOf(f.command(p.View(), id, w))
 	before := p.View().Meta()
 	failpoint.Reach(PointAllStaged)
 	value, err := p.Propose(ctx, cmd)
@@ -215,7 +215,7 @@ func (f *File) abandon(ctx context.Context, p Proposer, command func() *fsmpb.Co
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	cmd := command()
-	cmd.Body = &fsmpb.Command_AbandonRestore{AbandonRestore: &fsmpb.AbandonRestore{RestoreId: id}}
+	cmd.Body = fsmpb.BodyOf(&fsmpb.AbandonRestore{RestoreId: id})
 	if _, err := p.Propose(ctx, cmd); err != nil {
 		f.of.Logger.Warn("cannot remove staged backup", "restore", id, "error", err)
 	}

@@ -48,11 +48,11 @@ func (v *testSealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error
 func stateOf(t testing.TB, clusterID string) *fsm.View {
 	t.Helper()
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
-		{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: clusterID}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{
+		{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: clusterID})},
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})},
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.InstallSeed{
 			Sealed: []byte{0, 0, 0, 1, 1}, Fingerprint: "f",
-		}}},
+		})},
 	}})
 	require.NoError(t, err)
 	m := fsm.New()
@@ -72,14 +72,14 @@ func restoredFrom(t testing.TB, view *fsm.View, restoreID string) *fsm.View {
 	require.NoError(t, err)
 	sum := sha256.Sum256(stream.Bytes())
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{
-		{Version: 1, Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "new"}}},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}},
+		{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "new"})},
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: 1})},
 		{
-			Version: 1, Session: 1, Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: restoreID, Data: stream.Bytes()}},
+			Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.StageRestore{RestoreId: restoreID, Data: stream.Bytes()}),
 		},
-		{Version: 1, Session: 1, Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.FinishRestore{
 			RestoreId: restoreID, Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: view.Meta().GetClusterId(),
-		}}},
+		})},
 	}})
 	require.NoError(t, err)
 	m := fsm.New()

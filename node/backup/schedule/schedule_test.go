@@ -228,19 +228,19 @@ func TestUnverifiedBackupIsRemoved(t *testing.T) {
 func TestEmptyClusterMakesNoBackup(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]*fsmpb.Command{
-		"key": {Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		"key": fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Keys: []*fsmpb.ImportedKey{{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte{0, 0, 0, 1, 1}}},
-		}}},
-		"pool": {Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{
+		}),
+		"pool": fsmpb.NewCommand(&fsmpb.PutPool{
 			Name: "p", Settings: &fsmpb.PoolSettings{External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1},
-		}}},
+		}),
 	} {
 		m := newMemory()
 		s, err := New(Config{Store: m, Every: time.Hour, Create: maker(&testSealer{}).Prepare})
 		require.NoError(t, err)
 		state := fsmtest.New("c1")
 		state.RaiseFeatureLevel()
-		state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+		state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 		_, err = s.step(t.Context(), state.View(), sessionStart{})
 		require.NoError(t, err)
 		require.Empty(t, m.names("c1"))

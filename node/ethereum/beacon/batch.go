@@ -144,7 +144,7 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 	if len(cmd.GetValidators()) == 0 {
 		return nil
 	}
-	return c.propose(ctx, s, &fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: cmd}})
+	return c.propose(ctx, s, fsmpb.NewCommand(cmd))
 }
 
 // retire retires keys based on a finalized response, with one command per reason and status. A key that a sync committee still
@@ -165,9 +165,9 @@ func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, o
 			"reason", e.reason, "status", e.status, "index", uint64(*v.Index), "was", k.GetState().String())
 	}
 	for _, e := range order {
-		if err := c.propose(ctx, s, &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+		if err := c.propose(ctx, s, fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: ended[e], Reason: e.reason, Detail: e.status + " in the finalized state of the beacon chain",
-		}}}); err != nil {
+		})); err != nil {
 			return err
 		}
 	}

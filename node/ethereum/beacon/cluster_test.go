@@ -40,11 +40,11 @@ func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
 		keys = append(keys, append(sum[:], sum[:fsm.PubkeyLength-len(sum)]...))
 	}
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("s"), Fingerprint: "f"}}})
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{Account: &fsmpb.Account{
+	c.do(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte("s"), Fingerprint: "f"}))
+	c.do(fsmpb.NewCommand(&fsmpb.OpenAccount{Account: &fsmpb.Account{
 		ChainId: 1337, GenesisHash: make([]byte, 32), Address: account,
-	}}}})
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: &fsmpb.GenerateKeys{Pubkeys: keys}}})
+	}}))
+	c.do(fsmpb.NewCommand(&fsmpb.GenerateKeys{Pubkeys: keys}))
 	if n == 0 {
 		return c, nil
 	}
@@ -61,8 +61,8 @@ func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 			observed.Observations = append(observed.Observations, &fsmpb.Observation{Pubkey: key, Kind: kind, TxHash: hash[:], BlockHash: hash[:]})
 		}
 	}
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: sign}})
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: observed}})
+	c.do(fsmpb.NewCommand(sign))
+	c.do(fsmpb.NewCommand(observed))
 	require.Len(t, c.View().Allocation("ns", "stock").GetKeys(), n)
 	return c, keys[:n]
 }
@@ -77,9 +77,9 @@ func (c *cluster) do(cmd *fsmpb.Command) any {
 // ask requests keys for a pod.
 func (c *cluster) ask(pod string, keys int) *fsmpb.Allocation {
 	c.t.Helper()
-	answer, ok := c.do(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	answer, ok := c.do(fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: "ns", Name: pod, Uid: pod}, Keys: uint32(keys),
-	}}}).(fsm.Allocated)
+	})).(fsm.Allocated)
 	require.True(c.t, ok)
 	return answer.Allocation
 }

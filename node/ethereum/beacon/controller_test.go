@@ -216,9 +216,7 @@ func TestImportedKeysAreChecked(t *testing.T) {
 	t.Parallel()
 	c, _ := newCluster(t, 0)
 	key := bytes.Repeat([]byte{0xa7}, fsm.PubkeyLength)
-	c.do(&fsmpb.Command{
-		Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{1}}}}},
-	})
+	c.do(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{1}}}}))
 	s := newServer(t)
 	d, _ := newController(t, s)
 	require.NoError(t, d.sweep(t.Context(), c))
@@ -333,7 +331,7 @@ func TestRedirectsAreNotFollowedAndSecretsNotLogged(t *testing.T) {
 func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 3) // with BLS credentials of zeros
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	c.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	s := newServer(t)
 	s.Stake(keys[0], "pending_queued")
 	s.Stake(keys[1], "pending_queued").Credentials = validator.BLSCredentials(validator.PublicKey{1})

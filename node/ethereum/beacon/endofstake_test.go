@@ -18,7 +18,7 @@ import (
 )
 
 func (c *cluster) raiseFeatureLevel() {
-	c.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	c.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 }
 
 // The validator exits in epoch 90, so the committees from epoch 88 and from epoch 96 can have it.
@@ -107,9 +107,9 @@ func TestOnlySubmittedExitsAreSentUntilTheChainShowsThem(t *testing.T) {
 	first.Stake(keys[0], "active_ongoing")
 	v := first.Stake(keys[1], "active_ongoing")
 	first.Set(answeringExits(http.StatusBadRequest))
-	c.do(&fsmpb.Command{WallMs: 1, Body: &fsmpb.Command_AllowExits{AllowExits: &fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{
+	c.do(&fsmpb.Command{WallMs: 1, Body: fsmpb.BodyOf(&fsmpb.AllowExits{Exits: []*fsmpb.AllowExits_Exit{
 		{Pubkey: keys[0]}, {Pubkey: keys[1], Submit: true, Epoch: 7},
-	}}}})
+	}})})
 	secret := func() *validator.SecretKey {
 		key, err := validator.SecretKeyFromBytes(bytes.Repeat([]byte{1}, 32))
 		require.NoError(t, err)

@@ -68,7 +68,7 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 		}
 		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible()}
 		cmd := &fsmpb.Command{
-			Caller: &fsmpb.Caller{Name: "genesis", Role: "duty"}, Body: &fsmpb.Command_ObserveGenesis{ObserveGenesis: observed},
+			Caller: &fsmpb.Caller{Name: "genesis", Role: "duty"}, Body: fsmpb.BodyOf(observed),
 		}
 		if observed.GetGenesisTime() == 0 || s.View().Accepts(cmd) != nil {
 			continue

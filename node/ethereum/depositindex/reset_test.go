@@ -37,9 +37,9 @@ func TestIndexOfAChainThatWasReset(t *testing.T) {
 	s := newIndexScene(t, 300, 1)
 	c := statetest.NewCluster(t)
 	genesis := s.hash(0)
-	c.Propose(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	c.Propose(fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{ChainId: fakeNetwork.ChainID, GenesisHash: genesis[:], Address: make([]byte, 20)},
-	}}})
+	}))
 	x := s.open()
 	s.finish(x)
 	was := x.Status()
@@ -60,9 +60,9 @@ func TestIndexOfAChainThatWasReset(t *testing.T) {
 
 	s.set(func(f *fakeChain) { f.head = 300 })
 	hash := s.hash(280)
-	c.Propose(&fsmpb.Command{Body: &fsmpb.Command_SeeFinal{SeeFinal: &fsmpb.SeeFinal{
+	c.Propose(fsmpb.NewCommand(&fsmpb.SeeFinal{
 		Block: &fsmpb.FinalBlock{ChainId: fakeNetwork.ChainID, GenesisHash: genesis[:], Number: 280, Hash: hash[:]},
-	}}})
+	}))
 	_, err = s.roundWith(x, c.Machine.View())
 	require.NoError(t, err, "the index was built from the wrong client")
 	s.finish(x)

@@ -26,12 +26,12 @@ func (p *pass) openAccount(ctx context.Context) error {
 			"deposits start when they are included; after that no other program may use this account",
 			address, p.chain.pending-p.chain.latest)
 	}
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{
 			ChainId: p.cfg.Network.ChainID, GenesisHash: p.chain.Genesis.Hash[:],
 			Address: address[:], NextNonce: p.chain.latest,
 		},
-	}}})
+	}))
 	if err != nil {
 		return fmt.Errorf("record funding account %s: %w", address, err)
 	}

@@ -156,9 +156,9 @@ func (p *pass) recordFinal(ctx context.Context) error {
 	if now == nil {
 		return p.client.MissingBlock(final)
 	}
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_SeeFinal{SeeFinal: &fsmpb.SeeFinal{Block: &fsmpb.FinalBlock{
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SeeFinal{Block: &fsmpb.FinalBlock{
 		ChainId: p.cfg.Network.ChainID, GenesisHash: genesis[:], Number: final, Hash: now.Hash[:],
-	}}}})
+	}}))
 	if errors.Is(err, fsm.Refused(fsm.ForeignChain)) {
 		return waiting.For(waiting.ForeignGenesis, "record final block %d: %v", final, err)
 	}

@@ -30,7 +30,7 @@ func stakedScene(t *testing.T, c *chaintest.Chain, number int) (s *scene, key []
 		cfg.AmountGwei = 64 * validator.GweiPerETH
 		cfg.ReplaceAfter = 1
 	})
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	s.requirePaid(1)
@@ -39,10 +39,10 @@ func stakedScene(t *testing.T, c *chaintest.Chain, number int) (s *scene, key []
 
 func (s *scene) planChange(id string, op *fsmpb.StakeOperation) {
 	s.t.Helper()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_PlanStakeChange{PlanStakeChange: &fsmpb.PlanStakeChange{
+	s.Propose(fsmpb.NewCommand(&fsmpb.PlanStakeChange{
 		Id: id, Operation: op, ChainId: chaintest.SimulatedChainID, Account: s.address().Bytes(),
 		Credentials: s.Machine.View().Deposit(op.GetPubkey()).GetCredentials(),
-	}}})
+	}))
 }
 
 func topUpOf(key []byte, eth uint64) *fsmpb.StakeOperation {
@@ -214,7 +214,7 @@ func TestTopUpsObeyTheLimitsOfDeposits(t *testing.T) {
 	s.cfg.MaxPerDay = 3
 	s.planChange("x", topUpOf(key, 65))
 	for range 10 {
-		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: 60_000}}})
+		s.Propose(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	}
 	requireFails("x", 65, "within 10 minutes")
 	s.planChange("x", topUpOf(key, 65))

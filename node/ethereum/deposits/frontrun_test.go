@@ -17,7 +17,7 @@ import (
 func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
 	t.Helper()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}} })
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
 	s.Ask("a", 1)
 	s.mine()
 	s.Front.Refusing(func(c chaintest.Call) bool { return c.Method == "eth_sendRawTransaction" })
@@ -66,9 +66,9 @@ func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 		require.Contains(t, s.Detail(), "front-run")
 		require.EqualValues(t, 1, s.Nonce(s.address()), "another key of the same seed was paid for")
 
-		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+		s.Propose(fsmpb.NewCommand(&fsmpb.ResumeDeposits{
 			ChainId: chaintest.SimulatedChainID, Account: s.address().Bytes(), Nonce: 1,
-		}}})
+		}))
 		s.runUntilStable(s.controller(), s.Begin())
 		next := s.pubkey(1)
 		require.Equal(t, [][]byte{next[:]}, s.Machine.View().Allocation("default", "a").GetKeys())
@@ -114,9 +114,9 @@ func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
 		require.NoError(t, d.pass(t.Context(), leader))
 		s.mine()
 	}
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: &fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
 		{Pubkey: key[:], Kind: fsmpb.Observation_KIND_FINAL, BlockHash: s.only().GetBlockHash()},
-	}}}})
+	}}))
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_HELD, s.Machine.View().Key(key[:]).GetState())
 	s.runUntilStable(s.controller(), s.Begin())
 	require.Equal(t, fsm.RetiredForeign, s.Machine.View().Key(key[:]).GetRetiredReason())

@@ -33,7 +33,7 @@ func (p *pass) setSpareKeys(ctx context.Context) error {
 	if p.session.View().DepositStatus().GetSpareKeys() == want {
 		return nil
 	}
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: want}}})
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: want}))
 	if err != nil {
 		return fmt.Errorf("set the number of spare keys to %d: %w", want, err)
 	}
@@ -69,9 +69,7 @@ func (p *pass) generate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_GenerateKeys{
-			GenerateKeys: &fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys},
-		}}); err != nil {
+		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys})); err != nil {
 			return fmt.Errorf("add %d keys from index %d: %w", n, first, err)
 		}
 		made += n

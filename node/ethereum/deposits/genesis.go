@@ -69,7 +69,7 @@ func (p *pass) observeGenesisImports(ctx context.Context) error {
 		for _, f := range chunk {
 			c.Deposited = append(c.Deposited, f.GetPubkey())
 		}
-		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveImports{ObserveImports: c}}); err != nil {
+		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 			return fmt.Errorf("record %d imported keys as genesis validators: %w", len(chunk), err)
 		}
 	}

@@ -75,16 +75,16 @@ func (y *youngNetwork) offer(count uint32) [][]byte {
 	keys, err := cachedPublicKeys(y.t.Context(), mustSeed(y.t, y.scene), indexes)
 	require.NoError(y.t, err)
 	y.putPool("genesis", &fsmpb.PoolSettings{External: true})
-	y.Propose(&fsmpb.Command{Body: &fsmpb.Command_OfferKeys{OfferKeys: &fsmpb.OfferKeys{
+	y.Propose(fsmpb.NewCommand(&fsmpb.OfferKeys{
 		Pool: "genesis", Id: "a", Count: count, FirstIndex: fsm.FirstOfferedIndex, Pubkeys: keys,
-	}}})
+	}))
 	return keys
 }
 
 // skipOfferSearch saves the derivation of thousands of keys. It leaves the last index of that search.
 func (y *youngNetwork) skipOfferSearch(gap uint64) (last uint64) {
 	last = fsm.FirstOfferedIndex + y.View().Meta().GetOffers().GetUsed() + gap - 1
-	y.Propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: &fsmpb.ObserveOffers{SearchedTo: last}}})
+	y.Propose(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: last}))
 	return last
 }
 

@@ -59,7 +59,7 @@ func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	if len(c.GetDeposited())+len(c.GetMissing()) == 0 {
 		return nil
 	}
-	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveImports{ObserveImports: c}}); err != nil {
+	if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 		return fmt.Errorf("record the deposits of %d imported keys: %w", len(keys), err)
 	}
 	return nil

@@ -15,14 +15,14 @@ import (
 func (s *scene) importKeys(one, other uint64) [][]byte {
 	t := s.t
 	s.raiseLevel()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+	s.Propose(fsmpb.NewCommand(&fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r", ApiUrl: "u", DepositSettings: s.cfg.DepositSettings()},
-	}}})
+	}))
 	keys, err := publicKeys(t.Context(), mustSeed(t, s), []uint64{one, other})
 	require.NoError(t, err)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
 		{Pubkey: keys[0], Sealed: []byte("sealed")}, {Pubkey: keys[1], Sealed: []byte("sealed")},
-	}}}})
+	}}))
 	return keys
 }
 

@@ -24,7 +24,7 @@ const (
 func (s *scene) hours(n int) {
 	s.t.Helper()
 	for range n * 60 {
-		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: fsm.MaxTickMS}}})
+		s.Propose(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: fsm.MaxTickMS}))
 	}
 }
 

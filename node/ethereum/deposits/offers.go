@@ -178,7 +178,7 @@ func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
 }
 
 func (p *pass) observeOffers(ctx context.Context, c *fsmpb.ObserveOffers) error {
-	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: c}}); err != nil {
+	if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 		return fmt.Errorf("record the deposits of %d offered keys: %w", len(c.GetFound()), err)
 	}
 	if len(c.GetFound()) > 0 {

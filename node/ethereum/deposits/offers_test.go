@@ -33,7 +33,7 @@ func (s *scene) putPool(name string, settings *fsmpb.PoolSettings) {
 	if settings.WithdrawalAddress == nil {
 		settings.WithdrawalAddress = poolOwner[:]
 	}
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: settings}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: settings}))
 }
 
 // payOffered deposits for an offered index with a signature for this fork version.
@@ -75,9 +75,9 @@ func requireFirstValidDepositDecides(t *testing.T, fromQueue bool) {
 	require.True(t, s.View().Meta().GetOffers().GetSearchDone())
 	keys, err := publicKeys(t.Context(), mustSeed(t, s), nextIndexes([]indexRange{{fsm.FirstOfferedIndex, math.MaxUint64}}, 0, 5))
 	require.NoError(t, err)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_OfferKeys{OfferKeys: &fsmpb.OfferKeys{
+	s.Propose(fsmpb.NewCommand(&fsmpb.OfferKeys{
 		Pool: "lido", Id: "a", Count: 5, FirstIndex: fsm.FirstOfferedIndex, Pubkeys: keys,
-	}}})
+	}))
 	version := s.cfg.Network.ForkVersion
 	thief := [20]byte{1}
 	stake := validator.ActivationGwei

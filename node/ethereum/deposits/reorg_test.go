@@ -166,7 +166,7 @@ func TestForeignTransactionWithTheNonceOfADeposit(t *testing.T) {
 	require.NoError(t, s.controller().pass(t.Context(), s.Begin()), "the next leader")
 	require.Zero(t, s.Count())
 
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.SetDepositStatus{}))
 	require.NoError(t, d.pass(t.Context(), s.Begin()))
 	require.Equal(t, string(waiting.Stopped), s.Status(), "nothing but an operator ends it")
 	s.Resume()

@@ -101,9 +101,9 @@ func (n *nonces) waitReason() *waiting.Reason {
 }
 
 func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_SettleAccount{SettleAccount: &fsmpb.SettleAccount{
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SettleAccount{
 		ChainId: n.account.GetChainId(), Account: n.account.GetAddress(), NextNonce: uint64(n.latest), BlockNumber: p.chain.Final,
-	}}})
+	}))
 	if err != nil {
 		return fmt.Errorf("record next nonce of funding account 0x%x as %d: %w", n.account.GetAddress(), n.latest, err)
 	}

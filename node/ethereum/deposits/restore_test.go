@@ -30,10 +30,10 @@ func (s *scene) restore(data []byte, index uint64) {
 	s.t.Helper()
 	sum := sha256.Sum256(data)
 	id := "r" + s.Machine.View().Meta().GetRestore().GetId()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Data: data}}})
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	s.Propose(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: id, Data: data}))
+	s.Propose(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: id, Sha256: sum[:], Index: index, ClusterId: "c", Force: true,
-	}}})
+	}))
 }
 
 func (s *scene) keysOf(pod string) [][]byte {
@@ -42,10 +42,10 @@ func (s *scene) keysOf(pod string) [][]byte {
 
 func (s *scene) release(pod string) {
 	s.t.Helper()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	s.Propose(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "default", Pod: pod, Fence: s.Machine.View().Allocation("default", pod).GetFence(),
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 }
 
 // The backup was created while a deposit was pending. Later a key was assigned to another pod,
@@ -54,7 +54,7 @@ func (s *scene) release(pod string) {
 func TestRestoreOfABackup(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	d := s.controller()
 	leader := s.Begin()
 	s.Ask("a", 1)
@@ -82,9 +82,9 @@ func TestRestoreOfABackup(t *testing.T) {
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.RestoreUnsettled), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "are pending")
-	_, refusal := s.Apply(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+	_, refusal := s.Apply(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	require.ErrorIs(t, refusal, fsm.Refused(fsm.RestoreIncomplete))
 	s.runUntilStable(d, leader)
 	require.Equal(t, string(waiting.RestoreUnconfirmed), s.Status(), s.Detail())
@@ -95,9 +95,9 @@ func TestRestoreOfABackup(t *testing.T) {
 	require.Equal(t, s.existing+5, s.Count())
 	require.NoError(t, s.Machine.View().Check())
 
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	s.Ask("f", 2)
 	s.runUntilStable(d, leader)
 	require.Empty(t, s.Status(), s.Detail())
@@ -116,7 +116,7 @@ func TestRestoreOfABackup(t *testing.T) {
 func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	data, index := s.backup()
@@ -130,9 +130,9 @@ func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 		}
 	}
 	restore()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	s.Ask("b", 1)
 	s.runUntilStable(s.controller(), s.Begin())
 	paid := s.Machine.View().Key(s.keysOf("b")[0]).GetIndex()
@@ -153,14 +153,14 @@ func TestDisputedAddressIsNotPaidWhileOtherPoolsAre(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	s.runUntilStable(d, leader)
 	address := s.address()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ResumeDeposits{
 		ChainId: chaintest.SimulatedChainID, Account: address[:],
-	}}})
+	}))
 	s.runUntilStable(d, leader)
 	require.Equal(t, s.existing+1, s.Count())
 	require.Contains(t, s.Detail(), "disputes the withdrawal address of pool disputed")

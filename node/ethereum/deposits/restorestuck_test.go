@@ -19,7 +19,7 @@ import (
 func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *fsmtest.Session, lost []*types.Transaction) {
 	t.Helper()
 	s = freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.ReplaceAfter = 2 })
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
 	d = s.controller()
 	leader = s.Begin()
 	s.Front.Refusing(isSending)
@@ -43,7 +43,7 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	require.Len(t, s.attempts(), 1, "a rehearsal signs no replacement")
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_AllowReplacements{AllowReplacements: &fsmpb.AllowReplacements{Number: 1}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.AllowReplacements{Number: 1}))
 	return s, d, leader, lost
 }
 
@@ -59,9 +59,9 @@ func TestRestoreWithAStuckDeposit(t *testing.T) {
 	require.Greater(t, len(s.only().GetAttempts()), 1)
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, s.only().GetState())
 	s.requirePaid(1)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+	s.Propose(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 }
 
 // The replacement of the lost history is included after a new one was logged.

@@ -37,9 +37,9 @@ func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 		"%d: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses "+
 		"(--funding-keystore)",
 		address, used-1, account.GetNextNonce())
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: account.GetChainId(), Account: account.GetAddress(), Stop: &fsmpb.Stop{Reason: reason, Nonce: used},
-	}}})
+	}))
 	if errors.Is(err, fsm.Refused(fsm.StaleNonce)) {
 		return nil // An operator has resumed deposits in the meantime.
 	}
@@ -67,9 +67,9 @@ func (p *pass) skipForeignNonces(ctx context.Context, account *fsmpb.Account) er
 	if to <= from {
 		return nil
 	}
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdvanceNonce{AdvanceNonce: &fsmpb.AdvanceNonce{
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.AdvanceNonce{
 		ChainId: account.GetChainId(), Account: account.GetAddress(), From: from, To: to,
-	}}})
+	}))
 	if err != nil {
 		return fmt.Errorf("set the next nonce to %d for funding account %s: %w", to, address, err)
 	}

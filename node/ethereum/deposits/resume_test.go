@@ -111,9 +111,9 @@ func TestNewFundingAccountIsNotStopped(t *testing.T) {
 	require.NoError(t, s.controller().pass(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState())
 	s.Front.Hook(nil, nil)
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+	s.Propose(fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: chaintest.SimulatedChainID, Account: s.record().GetAddress(), Stop: &fsmpb.Stop{Reason: "somebody else", Nonce: 7},
-	}}})
+	}))
 	first := s.record().GetAddress()
 	s.cfg.Funding = wallet{chaintest.AccountKey(2)}
 	s.Ask("b", 2)

@@ -86,10 +86,10 @@ func newScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*Con
 	genesis, err := c.Client.HeaderByNumber(t.Context(), new(big.Int))
 	require.NoError(t, err)
 	hash := genesis.Hash()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
+	s.Propose(fsmpb.NewCommand(&fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
 		ChainId: chaintest.SimulatedChainID, GenesisHash: hash[:], Contract: s.cfg.Network.DepositContract[:], NextIndex: gapLimit, Done: true,
 		BlockNumber: c.Head().Number.Uint64(),
-	}}}})
+	}}))
 	return s
 }
 

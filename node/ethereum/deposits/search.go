@@ -153,7 +153,7 @@ func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
 
 // adopt records the progress of the search in the state, together with the keys that were found to have a deposit.
 func (p *pass) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error {
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: c}})
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(c))
 	if err != nil {
 		return fmt.Errorf("record the search for existing deposits from key index %d: %w", c.GetFirstIndex(), err)
 	}

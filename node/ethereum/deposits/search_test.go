@@ -88,9 +88,9 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 	require.Empty(t, second.Status(), second.Detail())
 
 	k := second.Machine.View().Key(first.Machine.View().Allocation("default", "a").GetKeys()[0])
-	second.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	second.Propose(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 		Pubkey: k.GetPubkey(), Fence: k.GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	second.Ask("c", 1)
 	require.Equal(t, [][]byte{k.GetPubkey()}, second.Machine.View().Allocation("default", "c").GetKeys(),
 		"it is handed out, without a deposit")
@@ -181,7 +181,7 @@ func TestKeyThatTheSearchMissedIsAdoptedWhenReached(t *testing.T) {
 }
 
 func (s *scene) raiseLevel() {
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 }
 
 // All keys wait for the search, and the search waits until existing deposits are final.
@@ -281,7 +281,7 @@ func TestSearchIgnoresDepositsOfThisCluster(t *testing.T) {
 	s.requirePaid(2)
 	// The state of a cluster that has not searched this chain:
 	forget := &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{ChainId: 5, GenesisHash: make([]byte, 32), Contract: make([]byte, 20), Done: true}}
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: forget}})
+	s.Propose(fsmpb.NewCommand(forget))
 	s.runUntilStable(d, leader)
 	require.True(t, s.Machine.View().Meta().GetSeedSearch().GetDone())
 	require.Equal(t, uint64(chaintest.SimulatedChainID), s.Machine.View().Meta().GetSeedSearch().GetChainId())
@@ -306,7 +306,7 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 	require.Equal(t, []uint64{86}, s.paidIndexes())
 	late := &fsmpb.AdoptKeys{FirstIndex: to, Search: &fsmpb.SeedSearch{ChainId: chaintest.SimulatedChainID, Done: true}}
 	leader.After = nil
-	_, err := leader.Propose(t.Context(), &fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: late}})
+	_, err := leader.Propose(t.Context(), fsmpb.NewCommand(late))
 	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSession))
 	s.requirePaid(1)
 }

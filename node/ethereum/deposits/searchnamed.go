@@ -73,13 +73,13 @@ func (p *pass) searchNamedNext(ctx context.Context, seed *validator.Seed) error 
 }
 
 func canAdoptMore(view *fsm.View) bool {
-	return view.Accepts(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{}}}) == nil
+	return view.Accepts(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{})) == nil
 }
 
 // adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys must be ordered by index.
 func (p *pass) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
 	for chunk := range slices.Chunk(found, searchChunk) {
-		_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{Found: chunk}}})
+		_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{Found: chunk}))
 		if err != nil {
 			return fmt.Errorf("adopt keys from index %d: %w", chunk[0].GetIndex(), err)
 		}

@@ -45,9 +45,9 @@ func TestDepositSettings(t *testing.T) {
 // announce records a member's deposit settings.
 func (s *scene) announce(node, settings string) {
 	s.t.Helper()
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{
+	s.Propose(fsmpb.NewCommand(&fsmpb.SetMember{
 		Member: &fsmpb.Member{NodeId: node, RaftAddress: "r", DepositSettings: settings},
-	}}})
+	}))
 }
 
 // Signed deposits are completed while members have different settings.

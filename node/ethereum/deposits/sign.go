@@ -73,9 +73,9 @@ func (p *pass) sign(ctx context.Context) error {
 	}
 	failpoint.Reach(PointSigned)
 	address := p.cfg.Funding.Address()
-	_, err = p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: &fsmpb.SignDeposits{
+	_, err = p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SignDeposits{
 		ChainId: p.cfg.Network.ChainID, Account: address[:], Deposits: signed,
-	}}})
+	}))
 	if errors.Is(err, fsm.Refused(fsm.NotPlanned)) {
 		return nil // A request was withdrawn in the meantime. The next pass chooses the keys again.
 	}

@@ -102,7 +102,7 @@ func (p *pass) signChange(ctx context.Context, s *fsmpb.StakeChange) error {
 }
 
 func signedChange(s *fsmpb.StakeChange, a *fsmpb.Attempt) *fsmpb.Command {
-	return &fsmpb.Command{Body: &fsmpb.Command_SignStakeChange{SignStakeChange: &fsmpb.SignStakeChange{Id: s.GetId(), Attempt: a}}}
+	return fsmpb.NewCommand(&fsmpb.SignStakeChange{Id: s.GetId(), Attempt: a})
 }
 
 // attemptChange checks the limits and the balance, simulates the transaction, and signs it with the account's next nonce.

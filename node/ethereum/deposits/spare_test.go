@@ -44,10 +44,10 @@ func TestSpareKeys(t *testing.T) {
 	s.spares(3, 0, 0)
 	s.requirePaid(5)
 
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	s.Propose(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "default", Pod: "a", Fence: s.Machine.View().Allocation("default", "a").GetFence(),
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-	}}})
+	}))
 	s.Ask("b", 1)
 	s.runUntilStable(d, leader)
 	s.spares(4, 0, 0)
@@ -133,7 +133,7 @@ func TestMissingSpareKeysAreWork(t *testing.T) {
 	t.Parallel()
 	c := statetest.NewCluster(t)
 	require.False(t, hasWork(c.Machine.View()))
-	c.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetSpareKeys{SetSpareKeys: &fsmpb.SetSpareKeys{Keys: 1}}})
+	c.Propose(fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 1}))
 	require.True(t, hasWork(c.Machine.View()), "a key is to be made for the pool")
 }
 

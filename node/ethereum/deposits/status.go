@@ -47,9 +47,7 @@ func (p *pass) report(ctx context.Context) error {
 }
 
 func (p *pass) setStatus(ctx context.Context, w waiting.Reason, funds *fsmpb.Funds) error {
-	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{
-		SetDepositStatus: &fsmpb.SetDepositStatus{Code: string(w.Code), Detail: w.Detail, Funds: funds},
-	}})
+	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: string(w.Code), Detail: w.Detail, Funds: funds}))
 	if err != nil {
 		return fmt.Errorf("record deposit status %q: %w", w.Code, err)
 	}

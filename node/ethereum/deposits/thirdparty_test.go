@@ -174,9 +174,9 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		secret, err := validator.SecretKeyFromBytes(bytes.Repeat([]byte{0x2a}, 32)) // not derived from the seed
 		require.NoError(t, err)
 		key := secret.PublicKey()
-		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		s.Propose(fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte("sealed")}},
-		}}})
+		}))
 		s.topUp(key)
 		d := s.controller()
 		leader := s.Begin()
@@ -210,9 +210,9 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 		s.runUntilStable(d, leader)
 		require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 		key := s.pubkey(0)
-		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: &fsmpb.RetireKeys{
+		s.Propose(fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: [][]byte{key[:]}, Reason: fsm.RetiredOperator, Detail: "paid twice", Force: true,
-		}}})
+		}))
 		s.runUntilStable(d, leader)
 		require.Empty(t, s.Status(), s.Detail())
 		requireFound(t, d, 1, 0)

@@ -68,5 +68,5 @@ func replacementOf(t transaction, a *fsmpb.Attempt) *fsmpb.Command {
 		return signedChange(s, a)
 	}
 	d, _ := t.(*fsmpb.Deposit)
-	return &fsmpb.Command{Body: &fsmpb.Command_ReplaceDeposit{ReplaceDeposit: &fsmpb.ReplaceDeposit{Pubkey: d.GetPubkey(), Attempt: a}}}
+	return fsmpb.NewCommand(&fsmpb.ReplaceDeposit{Pubkey: d.GetPubkey(), Attempt: a})
 }

@@ -74,9 +74,9 @@ func TestWrongChain(t *testing.T) {
 		"another genesis": {
 			code: waiting.ForeignGenesis, detail: "0x0101",
 			prepare: func(s *scene) {
-				s.Propose(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{Account: &fsmpb.Account{
+				s.Propose(fsmpb.NewCommand(&fsmpb.OpenAccount{Account: &fsmpb.Account{
 					ChainId: chaintest.SimulatedChainID, Address: make([]byte, 20), GenesisHash: slices.Repeat([]byte{1}, 32),
-				}}}})
+				}}))
 			},
 		},
 		"unconfigured": {

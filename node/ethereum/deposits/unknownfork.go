@@ -17,9 +17,9 @@ func (p *pass) stopAtUnknownFork(ctx context.Context) error {
 	}
 	for _, fork := range p.unconfirmedForks(view) {
 		address := p.cfg.Funding.Address()
-		_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+		_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.StopAccount{
 			ChainId: p.cfg.Network.ChainID, Account: address[:], UnknownFork: fork,
-		}}})
+		}))
 		if err != nil {
 			return fmt.Errorf("stop deposits at the fork %s: %w", fork, err)
 		}

@@ -37,9 +37,9 @@ func (p *pass) recordVerdicts(ctx context.Context) error {
 			continue
 		}
 		if _, err := p.session.Propose(ctx,
-			&fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: &fsmpb.FinishStakeChange{
+			fsmpb.NewCommand(&fsmpb.FinishStakeChange{
 				Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
-			}}}); err != nil {
+			})); err != nil {
 			return fmt.Errorf("record what the beacon chain did with %s: %w", describe(s), err)
 		}
 		p.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)

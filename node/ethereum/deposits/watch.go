@@ -54,9 +54,7 @@ func (p *pass) watch(ctx context.Context) error {
 func (p *pass) observe(ctx context.Context, found []*fsmpb.Observation) error {
 	for chunk := range slices.Chunk(found, observationChunk) {
 		reachObserving(chunk)
-		if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{
-			ObserveDeposits: &fsmpb.ObserveDeposits{Observations: chunk},
-		}}); err != nil {
+		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: chunk})); err != nil {
 			return fmt.Errorf("record %d observations of deposits: %w", len(chunk), err)
 		}
 		reachObserved(chunk)

@@ -96,7 +96,7 @@ func (p *pass) finishChange(ctx context.Context, s *fsmpb.StakeChange, outcome *
 	if isRequest(s) && p.cfg.Judge != nil && p.view.Meta().GetFeatureLevel() >= fsm.PoolLevel {
 		outcome.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
-	if _, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_FinishStakeChange{FinishStakeChange: outcome}}); err != nil {
+	if _, err := p.session.Propose(ctx, fsmpb.NewCommand(outcome)); err != nil {
 		return fmt.Errorf("record the outcome of %s: %w", describe(s), err)
 	}
 	if outcome.GetTo() == fsmpb.StakeChange_STATE_FINAL {

@@ -22,7 +22,7 @@ func (s *Store) ImportKeys(
 			return nil, err
 		}
 		c.ReadsChain = s.ReadsChain
-		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}}, nil
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(c)}, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("import keys: %w", err)

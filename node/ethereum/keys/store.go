@@ -151,9 +151,9 @@ func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *f
 		sealed, err := ring.Seal(seal.KindSeed, seal.SeedID, plain)
 		return &fsmpb.Command{
 			Caller: caller, RequestId: requestID,
-			Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{
+			Body: fsmpb.BodyOf(&fsmpb.InstallSeed{
 				Sealed: sealed, Fingerprint: seed.Fingerprint(),
-			}},
+			}),
 		}, err
 	})
 	if err != nil {

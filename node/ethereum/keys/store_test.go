@@ -49,9 +49,7 @@ func sealerOf(t *testing.T, kekPath string) *seal.Sealer {
 
 // withKeyring creates the cluster's keyring with the sealer's controller, as a leader does.
 func (c *soloCluster) withKeyring(sealer *seal.Sealer, record []byte) {
-	_, err := c.Propose(c.t.Context(), &fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{
-		InstallKeyring: &fsmpb.InstallKeyring{Sealed: record},
-	}})
+	_, err := c.Propose(c.t.Context(), fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: record}))
 	require.NoError(c.t, err)
 	require.NoError(c.t, sealer.Open(c.t.Context(), c.View()))
 }

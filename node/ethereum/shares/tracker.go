@@ -206,7 +206,7 @@ func (t *tracker) set(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by 
 	body := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: m}
 	// The command identifies the pool by name, so the numeric ID is cleared.
 	m.Pool = 0
-	_, err := t.session.Propose(ctx, &fsmpb.Command{Caller: by, Body: &fsmpb.Command_SetPoolPod{SetPoolPod: body}})
+	_, err := t.session.Propose(ctx, &fsmpb.Command{Caller: by, Body: fsmpb.BodyOf(body)})
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.changes++

@@ -471,9 +471,9 @@ func BenchmarkLeader(b *testing.B) {
 	var reports []*Report
 	for range 100 {
 		reports = append(reports, &Report{Pool: "p", Pod: w.join().pod, State: Up})
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{
+		w.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
 			Pool: "p", Pod: &fsmpb.PoolPod{Pod: reports[len(reports)-1].Pod, State: fsmpb.PoolPod_STATE_READY},
-		}}})
+		}))
 	}
 	second := func() {
 		w.now = w.now.Add(time.Second)

@@ -68,18 +68,18 @@ func newPool(tb testing.TB, keys int, copies, level uint32) *world {
 	tb.Helper()
 	w := &world{TB: tb, State: fsmtest.New("c"), now: time.Unix(1_000_000, 0), keys: testKeys(keys)}
 	w.Clock = func() int64 { return w.now.UnixMilli() }
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "p", Settings: &fsmpb.PoolSettings{
+	w.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
+	w.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
+	w.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "p", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: copies,
-	}}}})
+	}}))
 	for _, key := range w.keys {
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		w.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Pool: "p", Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}},
-		}}})
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		}))
+		w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: w.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-		}}})
+		}))
 	}
 	w.newLeader()
 	return w
@@ -106,13 +106,13 @@ func (w *world) newLeader() {
 func (w *world) configure(change func(*fsmpb.PoolSettings)) {
 	settings := proto.CloneOf(w.View().Pool("p").GetSettings())
 	change(settings)
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "p", Settings: settings}}})
+	w.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "p", Settings: settings}))
 }
 
 func (w *world) pause(target *fsmpb.PauseTarget) {
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+	w.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{
 		Targets: []*fsmpb.PauseTarget{target}, Reason: "test",
-	}}})
+	}))
 }
 
 func (w *world) join() *client {
@@ -180,12 +180,12 @@ func (w *world) answer(r *Request) {
 
 func (w *world) attest(c *client, key validator.PublicKey, slot uint64) bool {
 	epoch := slot / slotsPerEpoch
-	decisions, _ := w.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	decisions, _ := w.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: slot, SlotsPerEpoch: slotsPerEpoch, SlotMs: 1000 * secondsPerSlot, Requests: []*fsmpb.SigningRequest{{
 			AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: make([]byte, 32)},
 			Signers: []*fsmpb.KeysOfPod{{Pod: c.pod, Pubkeys: [][]byte{key[:]}}},
 		}},
-	}}}).(fsm.SignatureDecisions)
+	})).(fsm.SignatureDecisions)
 	if decisions[0] == nil && !c.usesOldNode {
 		w.answer(&Request{Pod: c.pod, Key: key, Kind: Attestation, Slot: slot})
 	}

@@ -64,19 +64,19 @@ func newCluster(t *testing.T, changes ...func(*Config)) cluster {
 	require.NoError(t, n.Bootstrap([]raft.Server{n.Server}))
 	require.Eventually(t, n.Leads, rafttest.Patience, time.Millisecond)
 	c := cluster{s, t}
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "shared", Settings: &fsmpb.PoolSettings{
+	c.must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
+	c.must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
+	c.must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "shared", Settings: &fsmpb.PoolSettings{
 		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: 1,
-	}}}})
+	}}))
 	for i := range 2 {
 		key := keyNumber(i)
-		c.must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		c.must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 			Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
-		}}})
-		c.must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		}))
+		c.must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key[:], Fence: n.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-		}}})
+		}))
 	}
 	return c
 }
@@ -96,7 +96,7 @@ func requester(name, uid string) Requester {
 // allocate gives the pod one key.
 func (c cluster) allocate(by Requester) validator.PublicKey {
 	c.t.Helper()
-	c.must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{Pod: by.Pod, Keys: 1}}})
+	c.must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: by.Pod, Keys: 1}))
 	return c.PublicKeys(by.Pod)[0]
 }
 
@@ -148,9 +148,9 @@ func TestOnlyTheFirstRefusalForAnOwnKeyReachesTheLog(t *testing.T) {
 	t.Parallel()
 	signed := cluster.signNextEpoch
 	paused := func(c cluster, _ Requester, key validator.PublicKey) {
-		c.must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+		c.must(fsmpb.NewCommand(&fsmpb.PauseSigning{
 			Reason: "test", Targets: []*fsmpb.PauseTarget{{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: key.String()}},
-		}}})
+		}))
 	}
 	for name, test := range map[string]struct {
 		prepare func(cluster, Requester, validator.PublicKey)
@@ -247,18 +247,18 @@ func TestReportsDuringARestoreUseUpNoLimit(t *testing.T) {
 	t.Parallel()
 	state := fsmtest.New("c")
 	state.RaiseFeatureLevel()
-	state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+	state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 	var backup bytes.Buffer
 	_, err := state.View().WriteTo(&backup)
 	require.NoError(t, err)
 	sum := sha256.Sum256(backup.Bytes())
 	finish := &fsmpb.FinishRestore{RestoreId: "r", Sha256: sum[:], Index: state.View().Meta().GetAppliedIndex(), ClusterId: "c", Force: true}
-	state.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: backup.Bytes()}}})
-	state.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: finish}})
+	state.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: backup.Bytes()}))
+	state.Must(fsmpb.NewCommand(finish))
 	session := limitedSession{state.Begin(), ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)}
 	join := &fsmpb.SetPoolPod{Pool: "shared", Pod: &fsmpb.PoolPod{Pod: requester("pod", "1").Pod, State: fsmpb.PoolPod_STATE_READY}}
 	for range 5 * changesBurst {
-		_, err := session.Propose(t.Context(), &fsmpb.Command{Caller: &fsmpb.Caller{}, Body: &fsmpb.Command_SetPoolPod{SetPoolPod: join}})
+		_, err := session.Propose(t.Context(), &fsmpb.Command{Caller: &fsmpb.Caller{}, Body: fsmpb.BodyOf(join)})
 		require.Equal(t, "restore-unconfirmed", ReasonOf(err))
 	}
 }

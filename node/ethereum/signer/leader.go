@@ -130,7 +130,7 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	}
 	decided := fsm.SignatureDecisions{}
 	if len(c.GetRequests()) > 0 {
-		value, err := l.node.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: c}})
+		value, err := l.node.Propose(ctx, fsmpb.NewCommand(c))
 		if err != nil {
 			return nil, fmt.Errorf("decide signatures: %w", err)
 		}

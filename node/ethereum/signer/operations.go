@@ -22,17 +22,17 @@ func (s *Signer) SignOperation(
 	if err := s.Ready(); err != nil {
 		return validator.Signature{}, err
 	}
-	cmd := &fsmpb.Command{Caller: by, Body: &fsmpb.Command_RecordAct{RecordAct: &fsmpb.RecordAct{
+	cmd := &fsmpb.Command{Caller: by, Body: fsmpb.BodyOf(&fsmpb.RecordAct{
 		Action: fsm.ExitAction, Object: pubkey.String(),
 		Detail: fmt.Sprintf("validator %d from epoch %d, signed only", op.ValidatorIndex, op.Epoch),
-	}}}
+	})}
 	if d := op.Deposit; op.Type == message.TypeDeposit {
 		if d.PublicKey != pubkey {
 			return validator.Signature{}, fmt.Errorf("%w: the deposit is for key %s, not %s", ErrRefused, d.PublicKey, pubkey)
 		}
-		cmd.Body = &fsmpb.Command_ApproveDeposit{ApproveDeposit: &fsmpb.ApproveDeposit{
+		cmd.Body = fsmpb.BodyOf(&fsmpb.ApproveDeposit{
 			Pubkey: pubkey[:], Credentials: d.Credentials[:], AmountGwei: d.AmountGwei,
-		}}
+		})
 	}
 	if err := s.retry(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := s.leader.attempt(ctx)

@@ -36,10 +36,10 @@ func viewOf(t *testing.T, pubkeys ...[]byte) *fsm.View {
 	t.Helper()
 	m := fsm.New()
 	for i, c := range []*fsmpb.Command{
-		{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}}},
-		{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("k")}}},
-		{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 1}, Fingerprint: "f"}}},
-		{Body: &fsmpb.Command_GenerateKeys{GenerateKeys: &fsmpb.GenerateKeys{Pubkeys: pubkeys}}},
+		fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n", NewClusterId: "c"}),
+		fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("k")}),
+		fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 1}, Fingerprint: "f"}),
+		fsmpb.NewCommand(&fsmpb.GenerateKeys{Pubkeys: pubkeys}),
 	} {
 		c.Version = fsm.CommandVersion
 		c.Session = 1

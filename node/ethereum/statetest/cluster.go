@@ -21,16 +21,16 @@ func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, State: fsmtest.New("c")}
 	c.Caller = &fsmpb.Caller{Name: "leader"}
-	c.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallSeed{InstallSeed: &fsmpb.InstallSeed{Sealed: []byte("sealed"), Fingerprint: "test"}}})
+	c.Must(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte("sealed"), Fingerprint: "test"}))
 	return c
 }
 
 // Ask requests keys for a pod in the newest session.
 func (c *Cluster) Ask(pod string, keys uint32) {
 	c.t.Helper()
-	c.Propose(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	c.Propose(fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: "default", Name: pod, Uid: pod}, Keys: keys,
-	}}})
+	}))
 }
 
 // Propose proposes a command in the newest session and fails the test if it is rejected.
@@ -45,9 +45,9 @@ func (c *Cluster) Resume() {
 	c.t.Helper()
 	for a := range c.Machine.View().Accounts() {
 		if stop := c.Machine.View().StopOf(a); stop != nil {
-			c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+			c.Propose(fsmpb.NewCommand(&fsmpb.ResumeDeposits{
 				ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: stop.GetNonce(),
-			}}})
+			}))
 		}
 	}
 }

@@ -191,7 +191,7 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 		}
 		value, err := r.session.Propose(ctx, &fsmpb.Command{
 			Caller: controllerCaller(),
-			Body:   &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: identity, Pods: list[:n]}},
+			Body:   fsmpb.BodyOf(&fsmpb.ObservePods{KubernetesUid: identity, Pods: list[:n]}),
 		})
 		if err != nil {
 			return fmt.Errorf("propose the status of %d pods: %w", n, err)

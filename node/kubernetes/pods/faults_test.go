@@ -281,10 +281,10 @@ func testNamespaces(t *testing.T, cluster *kubetest.Cluster) {
 	s.end(in)
 	s.awaitProof(in, terminated)
 	s.requireHeld(t, out)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+	s.do(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: out.Namespace, Pod: out.Name, Fence: s.allocation(out).GetFence(),
 		Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"}, WaitMs: 1000,
-	}}})
+	}))
 	require.True(t, w.Check().OK, "an operator confirmed the termination")
 }
 

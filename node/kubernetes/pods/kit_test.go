@@ -44,7 +44,7 @@ func newState(t testing.TB, keys int) *state {
 	s := &state{t: t, State: fsmtest.New("c")}
 	s.Caller = &fsmpb.Caller{Name: "tester", Role: "admin"}
 	s.Clock = func() int64 { return time.Now().UnixMilli() }
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+	s.do(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 	s.add(keys)
 	return s
 }
@@ -53,9 +53,9 @@ func newState(t testing.TB, keys int) *state {
 func (s *state) add(n int) {
 	s.t.Helper()
 	for _, key := range s.imports(n) {
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		s.do(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: s.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
-		}}})
+		}))
 	}
 }
 
@@ -67,9 +67,7 @@ func (s *state) imports(n int) (keys [][]byte) {
 		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(s.stock)))
 		key := append(sum[:], sum[:fsm.PubkeyLength-len(sum)]...)
 		sealed := append(binary.BigEndian.AppendUint32(nil, 1), "sealed"...)
-		s.do(&fsmpb.Command{
-			Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}},
-		})
+		s.do(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}))
 		keys = append(keys, key)
 	}
 	return keys
@@ -91,14 +89,14 @@ func (s *state) begin() *session {
 
 func (s *state) tick(d time.Duration) {
 	s.t.Helper()
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: uint64(d.Milliseconds())}}})
+	s.do(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: uint64(d.Milliseconds())}))
 }
 
 func (s *state) allocate(pod *core.Pod, keys uint32) {
 	s.t.Helper()
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+	s.do(fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod: &fsmpb.Pod{Namespace: pod.Namespace, Name: pod.Name, Uid: string(pod.UID)}, Keys: keys, PoolOnly: true,
-	}}})
+	}))
 }
 
 func (s *state) allocation(pod *core.Pod) *fsmpb.Allocation {

@@ -46,10 +46,10 @@ func TestMetricOfQuarantinedKeys(t *testing.T) {
 	s.allocate(rests, 3)
 	release := func(i int, proof *fsmpb.Proof) {
 		a := s.allocation(realisticPod(i))
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+		s.do(fsmpb.NewCommand(&fsmpb.Release{
 			Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), Fence: a.GetFence(), Code: podproof.CodeReleased,
 			Proof: proof, WaitMs: 60_000,
-		}}})
+		}))
 	}
 	require.InDelta(t, -1, gaugeOf(t, w, "keysteward_keys_resting", ""), 0)
 	w.metrics.begin(s.begin())

@@ -38,9 +38,7 @@ func TestObservationsAreNotRepeated(t *testing.T) {
 				continue
 			}
 			o.WaitMs = 1000
-			s.do(&fsmpb.Command{
-				Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: identity, Pods: []*fsmpb.PodObservation{o}}},
-			})
+			s.do(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: identity, Pods: []*fsmpb.PodObservation{o}}))
 			now := s.allocation(pod)
 			require.NotNil(rt, now, "no proof frees at once here")
 			require.Equal(rt, v.Kind.IsProof(), now.GetProof() != nil, "%+v", v)
@@ -86,9 +84,7 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 		Kind: fsmpb.PodObservation_KIND_SEEN, Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}, Fence: s.allocation(pod("u")).GetFence(),
 		Node: "machine",
 	}
-	s.do(&fsmpb.Command{
-		Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}},
-	})
+	s.do(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}))
 	a := s.allocation(pod("u"))
 	require.Nil(t, otherClusterObservation(s.View(), a, "k"))
 	require.Nil(t, otherClusterObservation(s.View(), a, "other"), "no pod waits: the address may be wrong")
@@ -105,13 +101,13 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 func TestPodOnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	s := newState(t, 2)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	s.do(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	keystores := &core.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "keystores", UID: "u"}}
 	remote := &core.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "remote", UID: "u"}}
 	s.allocate(keystores, 1)
-	s.do(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{
+	s.do(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
 		Pod: &fsmpb.Pod{Namespace: "ns", Name: "remote", Uid: "u"}, Keys: 1, PoolOnly: true,
-	}}})
+	}))
 	for _, pod := range []*core.Pod{keystores, remote} {
 		e := podproof.Evidence{
 			Presence:   podproof.Present,
@@ -119,9 +115,7 @@ func TestPodOnUnreachableNode(t *testing.T) {
 			NodeStatus: podproof.NodeStatus{Name: "machine", UID: "m", Known: true},
 		}
 		o := newObservation(s.allocation(pod), e, podproof.Decide("u", e), "k")
-		s.do(&fsmpb.Command{
-			Body: &fsmpb.Command_ObservePods{ObservePods: &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}},
-		})
+		s.do(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}))
 	}
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, s.allocation(keystores).GetState(), "it may still sign")
 	require.Nil(t, s.allocation(remote), "the remote signer refuses it")

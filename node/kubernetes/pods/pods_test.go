@@ -223,9 +223,9 @@ var ways = map[string]func(*scene, string){
 	},
 	"released while it runs": func(s *scene, ns string) {
 		pod := s.holder(ns)
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+		s.do(fsmpb.NewCommand(&fsmpb.Release{
 			Namespace: ns, Pod: pod.Name, PodUid: string(pod.UID), Fence: s.allocation(pod).GetFence(), Code: podproof.CodeReleased,
-		}}})
+		}))
 		s.awaitQuarantine(s.t, pod, podproof.CodeReleased)
 		s.requireNothingNew(pod)
 		eventually(s.t, func() bool { return s.events(pod)[EventKeysRest] != "" }, "an Event should report it")
@@ -251,9 +251,9 @@ var ways = map[string]func(*scene, string){
 	},
 	"lease expires": func(s *scene, ns string) {
 		pod := s.holder(ns)
-		s.do(&fsmpb.Command{Body: &fsmpb.Command_RenewLease{RenewLease: &fsmpb.RenewLease{
+		s.do(fsmpb.NewCommand(&fsmpb.RenewLease{
 			Pod: &fsmpb.Pod{Namespace: ns, Name: pod.Name, Uid: string(pod.UID)}, DurationMs: 1000, WaitMs: 1 << 40,
-		}}})
+		}))
 		eventually(s.t, func() bool { return s.allocation(pod).GetNode() != "" }, "it should be seen")
 		s.tick(2 * time.Second)
 		eventually(s.t, func() bool { return s.events(pod)[EventLeaseRanOut] != "" }, "an Event should report it")

@@ -29,9 +29,9 @@ func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 		taken++
 		_, err := r.session.Propose(ctx, &fsmpb.Command{
 			Caller: controllerCaller(),
-			Body: &fsmpb.Command_Release{Release: &fsmpb.Release{
+			Body: fsmpb.BodyOf(&fsmpb.Release{
 				Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUid: pod.GetUid(), Code: podproof.CodeGone,
-			}},
+			}),
 		})
 		if err != nil && !errors.Is(err, fsm.Refused(fsm.NotFound)) && !errors.Is(err, fsm.Refused(fsm.StaleFence)) {
 			return fmt.Errorf("withdraw the key request of pod %s/%s: %w", pod.GetNamespace(), pod.GetName(), err)

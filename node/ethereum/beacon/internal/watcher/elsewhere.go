@@ -99,7 +99,7 @@ func (w *Watcher) report(ctx context.Context, s keystate.Session, epoch uint64, 
 		w.log.Error("keys run elsewhere", "keys", len(active), "epoch", epoch, "first", validator.PublicKey(active[0].GetPubkey()).String())
 	}
 	for _, c := range commands {
-		cmd := &fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: c}}
+		cmd := fsmpb.NewCommand(c)
 		if errors.Is(s.View().Accepts(cmd), fsm.Refused(fsm.FeatureRefused)) {
 			break
 		}

@@ -18,10 +18,10 @@ func (w *watched) restore() {
 	data := []byte(backup.String())
 	at := w.View().Meta().GetAppliedIndex()
 	sum := sha256.Sum256(data)
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: data}}})
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
+	w.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
+	w.Must(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: "r", Sha256: sum[:], Index: at, ClusterId: "c", Force: true,
-	}}})
+	}))
 	w.Begin()
 	w.changeLeader(w.watcher.Summary(), Span{})
 }
@@ -103,9 +103,9 @@ func TestActivityOrDoubtDelaysARestore(t *testing.T) {
 func TestUnconfirmedImportDoesNotDelayARestore(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+	w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 		Pubkey: keyAt(0), Fence: w.View().Key(keyAt(0)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-	}}})
+	}))
 	w.allocate("remote", 1)
 	w.restore()
 	w.onChain = func(_, i uint64) bool { return i == 1 }

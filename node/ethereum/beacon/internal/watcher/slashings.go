@@ -30,7 +30,7 @@ func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s ke
 		}
 		w.log.Error("validators slashed", "keys", len(observed.GetValidators()),
 			"first", validator.PublicKey(observed.GetValidators()[0].GetPubkey()).String())
-		if err := propose(ctx, s, &fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: observed}}); err != nil {
+		if err := propose(ctx, s, fsmpb.NewCommand(observed)); err != nil {
 			return err
 		}
 	}

@@ -56,7 +56,7 @@ func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain
 	}
 	w.Clock = func() int64 { return w.now().UnixMilli() }
 	w.RaiseFeatureLevel()
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("k")}}})
+	w.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("k")}))
 	for from := uint64(0); from < keys; from += 1000 {
 		imports := &fsmpb.ImportKeys{}
 		active := &fsmpb.ObserveValidators{}
@@ -64,8 +64,8 @@ func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain
 			imports.Keys = append(imports.Keys, &fsmpb.ImportedKey{Pubkey: keyAt(i), Sealed: []byte{0, 0, 0, 1, 1}})
 			active.Validators = append(active.Validators, &fsmpb.Validator{Pubkey: keyAt(i), Status: "active_ongoing", Index: i})
 		}
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: imports}})
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: active}})
+		w.Must(fsmpb.NewCommand(imports))
+		w.Must(fsmpb.NewCommand(active))
 	}
 	cfg := beaconapi.Config{URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: node}}
 	if node.Server != nil {
@@ -92,9 +92,9 @@ func (w *watched) changeLeader(earlier *Summary, withoutLeader Span) {
 
 func (w *watched) confirm(checkChain bool) {
 	for k := range w.View().QuarantinedWithoutPod() {
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+		w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: k.GetPubkey(), Fence: k.GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: checkChain,
-		}}})
+		}))
 	}
 }
 
@@ -103,22 +103,22 @@ func watchedPod(name string) *fsmpb.Pod { return &fsmpb.Pod{Namespace: "ns", Nam
 // allocate gives keystores to the pod "files", and keys of the remote signer to any other.
 func (w *watched) allocate(name string, keys uint32) {
 	if name == "files" {
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: watchedPod(name), Keys: keys}}})
+		w.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: watchedPod(name), Keys: keys}))
 		return
 	}
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_AllocateToSigner{AllocateToSigner: &fsmpb.AllocateToSigner{Pod: watchedPod(name), Keys: keys}}})
+	w.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: watchedPod(name), Keys: keys}))
 }
 
 func (w *watched) pause(t *fsmpb.PauseTarget) {
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{
+	w.Must(fsmpb.NewCommand(&fsmpb.PauseSigning{
 		Targets: []*fsmpb.PauseTarget{t}, Reason: "test",
-	}}})
+	}))
 }
 
 func (w *watched) resume(t *fsmpb.PauseTarget) {
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{
+	w.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{
 		Targets: []*fsmpb.PauseTarget{t}, ConfirmStopped: true,
-	}}})
+	}))
 }
 
 // until runs to the end of the first slot of an epoch, in which the watcher judges the epoch before the last.
@@ -151,13 +151,13 @@ func (w *watched) sign() {
 			pod.Pubkeys = append(pod.Pubkeys, key)
 		}
 	}
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: w.perEpoch * 1000}}})
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	w.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: w.perEpoch * 1000}))
+	w.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: w.slot, SlotsPerEpoch: w.perEpoch, SlotMs: 1000, Requests: []*fsmpb.SigningRequest{{
 			AttestationSlot: w.slot, Signers: []*fsmpb.KeysOfPod{pod},
 			Attestation: &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: keyAt(epoch)[16:]},
 		}},
-	}}})
+	}))
 }
 
 func (w *watched) free() (indexes []uint64) {
@@ -190,9 +190,9 @@ func (w *watched) movePool(settings *fsmpb.PoolSettings, indexes ...uint64) {
 	settings.External = true
 	settings.WithdrawalAddress = make([]byte, 20)
 	settings.AmountGwei = 32e9
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "small", Settings: settings}}})
+	w.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "small", Settings: settings}))
 	for _, i := range indexes {
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_MoveKeys{MoveKeys: &fsmpb.MoveKeys{Pool: "small", Pubkeys: [][]byte{keyAt(i)}}}})
+		w.Must(fsmpb.NewCommand(&fsmpb.MoveKeys{Pool: "small", Pubkeys: [][]byte{keyAt(i)}}))
 	}
 }
 

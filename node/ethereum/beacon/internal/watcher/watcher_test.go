@@ -92,7 +92,7 @@ func TestSyncDutyOfAnExitedValidatorWithoutAPodFails(t *testing.T) {
 	w := newWatched(t, 2)
 	w.confirm(false)
 	exited := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: keyAt(0), Status: "exited_unslashed"}}}
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: exited}})
+	w.Must(fsmpb.NewCommand(exited))
 	w.syncs = func(i uint64) bool { return i > 1 }
 	w.until(16)
 	pool := w.watcher.Summary().Pools[0]
@@ -105,12 +105,12 @@ func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
 	t.Parallel()
 	w := newWorking(t)
 	w.proposers = map[uint64]uint64{61: 0}
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+	w.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: 61, SlotsPerEpoch: watchedSlots, SlotMs: 1000, Requests: []*fsmpb.SigningRequest{{
 			Signers: []*fsmpb.KeysOfPod{{Pod: watchedPod("remote"), Pubkeys: [][]byte{keyAt(0)}}},
 			Block:   &fsmpb.SignedBlock{Slot: 61, SigningRoot: keyAt(1)[16:]},
 		}},
-	}}})
+	}))
 	w.watcher.chain.facts(15).proposers = nil // The watcher has read them before this test named the proposer.
 	w.until(16)
 	w.noBlock = map[uint64]bool{61: true}
@@ -189,9 +189,9 @@ func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
 			w.restore()
 			w.signs = nil
 			w.until(16)
-			w.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+			w.Must(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
 				Number: 1, NoDeposits: true, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-			}}})
+			}))
 			w.until(17)
 		},
 	} {
@@ -376,7 +376,7 @@ func BenchmarkWatchEpoch(b *testing.B) {
 	w := watchedOn(b, keys, beacontest.Start(b, simNetwork), &simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
 	w.confirm(false)
 	for i := range keys / perPod {
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: watchedPod(fmt.Sprint("pod-", i)), Keys: perPod}}})
+		w.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: watchedPod(fmt.Sprint("pod-", i)), Keys: perPod}))
 	}
 	w.onChain = always
 	w.until(13)
@@ -432,9 +432,9 @@ func TestIdleImportsNeitherStopTheirPoolNorBlameTheNext(t *testing.T) {
 	w := newWatched(t, 4)
 	for i := range uint64(4) {
 		signed := &fsmpb.SignedAttestation{Source: 8, Target: 9, SigningRoot: keyAt(1)[16:]}
-		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: &fsmpb.ImportHistory{
+		w.Must(fsmpb.NewCommand(&fsmpb.ImportHistory{
 			Histories: []*fsmpb.SigningHistory{{Pubkey: keyAt(i), Attestation: signed}},
-		}}})
+		}))
 	}
 	w.confirm(false)
 	w.until(16)

@@ -1,0 +1,19 @@
+package fsmpb
+
+import "google.golang.org/protobuf/proto"
+
+// Body is a message that can be the body of a [Command], such as [Allocate]. No other message implements it.
+type Body interface {
+	proto.Message
+	asField() isCommand_Body
+}
+
+// NewCommand returns a command with this body. The node that proposes it adds the version, the session and the time.
+func NewCommand(body Body) *Command {
+	return &Command{Body: BodyOf(body)}
+}
+
+// BodyOf returns the value for [Command.Body], for a command that also sets other fields.
+func BodyOf(body Body) isCommand_Body { //nolint:revive // protoc-gen-go does not export the field's type.
+	return body.asField()
+}
