@@ -11,17 +11,6 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// standing says whether a node belongs to the pod's cluster. It orders the nodes and never excludes one, because the pod may have
-// moved.
-type standing int
-
-const (
-	foreign standing = iota
-	// undecided is a node that names no cluster, and any node until a cluster has shown that it knows the pod.
-	undecided
-	inOwnCluster
-)
-
 // clusters knows which cluster each node has named.
 type clusters struct {
 	mu sync.RWMutex
@@ -52,37 +41,38 @@ func (c *clusters) setOwn(cluster string) {
 	c.ownID = cluster
 }
 
-func (c *clusters) standingOf(cluster string) standing {
+func (c *clusters) originOf(cluster string) origin {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.compare(cluster)
 }
 
-func (c *clusters) compare(cluster string) standing {
+func (c *clusters) compare(cluster string) origin {
 	switch {
 	case cluster == "" || c.ownID == "":
-		return undecided
+		return unknownCluster
 	case cluster == c.ownID:
-		return inOwnCluster
+		return ownCluster
 	}
-	return foreign
+	return otherCluster
 }
 
-// order returns all nodes, beginning with the given one. Those of foreign clusters come last.
+// order returns all nodes, beginning with the given one. Those of other clusters come last. None is left out,
+// because the pod may have moved.
 func (c *clusters) order(first int64) []int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	count := int64(len(c.named))
 	nodes := make([]int64, 0, count)
-	var foreignNodes []int64
+	var others []int64
 	for i := range count {
-		if n := (first + i) % count; c.compare(c.named[n]) == foreign {
-			foreignNodes = append(foreignNodes, n)
+		if n := (first + i) % count; c.compare(c.named[n]) == otherCluster {
+			others = append(others, n)
 		} else {
 			nodes = append(nodes, n)
 		}
 	}
-	return append(nodes, foreignNodes...)
+	return append(nodes, others...)
 }
 
 func (c *clusters) snapshot() []string {

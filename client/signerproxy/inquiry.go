@@ -1,199 +1,276 @@
 package signerproxy
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"net/http"
-	"time"
+	"cmp"
+	"slices"
 )
 
-// inquiry tracks the attempts of one request. The next node is asked only when each earlier one has answered, or has been silent
-// for too long. So no signature overtakes the refusal of a node that works. The silent nodes are still heard, because the proxy cannot
-// tell one that hangs from one that waits for an election.
-type inquiry struct {
-	proxy   *Proxy
-	request *http.Request
-	body    []byte
-	summary summary
+// An inquiry takes one request to the signer nodes, one after another. This file decides what it
+// does next, from the replies so far. It reads no clock and sends nothing; askall.go does that.
+//
+// Two things must hold:
+//
+//   - No signature overtakes the refusal of a node that works. Each node checks a vote with its own
+//     beacon nodes, so asking on would find the one node that cannot see the danger.
+//   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
+//     program, or hang.
+//
+// First, each reply is sorted by its kind and by the cluster that it came from:
+//
+//	kind of reply             own or unknown cluster   other cluster
+//	------------------------  -----------------------  ------------------------------------
+//	podResult                 decides                  decides, because the pod has moved
+//	shareResult               decides                  objects, because any pod may join there
+//	plainResult               decides                  objects
+//	finalRefusal              decides                  objects, and closes that cluster
+//	emptyList                 objects                  objects
+//	localRefusal              objects                  objects
+//	tokenRefused              objects                  objects
+//	notKeysteward             objects, as if it came from another cluster
+//	nodeFailure, noAnswer,    neither decides nor objects
+//	stillChecking
+//
+// A closed cluster stays closed for this inquiry, because it may be the pod's own after a restore.
+// Its other nodes are skipped. Each of them, and each later reply from it that would decide or
+// object, counts as one more objection with the refusal that closed it.
+//
+// The best objection is from the own cluster, or else from an unknown one, or else from another.
+// Among those, its kind is nearest to the top of the table, where plainResult and finalRefusal
+// count as equal. Among those, it came first. The nodes agree if
+//
+//   - all of them object, or
+//   - the best objection is not from another cluster, and is an emptyList, or
+//   - the best objection is not from another cluster, and more than half of the nodes object.
+//
+// Then the first row that applies is the next step:
+//
+//	    if                                           then
+//	--  -------------------------------------------  --------------------------------------------
+//	 1  a reply decides                              return it
+//	 2  the last reply is stillChecking *            ask that node again
+//	 3  the first objection has just come, and is    return it if the nodes have agreed on such a
+//	    not from another cluster                     refusal in the last seconds; otherwise go on
+//	 4  an asked node has not been silent for long   wait
+//	 5  the next node's cluster is closed *          skip that node
+//	 6  a node has not been asked *                  ask it
+//	 7  the nodes agree                              return the best objection, and remember it
+//	 8  a silent node may still answer               wait, because it may wait for an election
+//	 9  the best objection is from the own cluster   return it
+//	10  a node has answered with a nodeFailure       return the last one
+//	11  a cluster is closed                          return the best objection, because a new
+//	                                                 inquiry would not know that it is closed
+//	12  otherwise                                    fail; the caller starts a new inquiry
+//
+//	* Only while the request has time left.
+//
+// The scripts in testdata/inquiry have examples of each row.
 
-	began time.Time
-	first int64
-	// unasked has the remaining nodes in their order.
-	unasked []int64
-	// pending has the nodes that owe an answer, each with the time from which it counts as silent.
-	pending  map[int64]time.Time
-	outcomes chan outcome
+// replyKind says what a reply means for its request. Of two objections, the higher kind is better.
+type replyKind int
 
-	refusals refusals
-	// vetoes has the final refusal of each foreign cluster. It binds that cluster's other members, because the pod may have
-	// moved there.
-	vetoes map[string]*answer
-	// failed is the last answer of a node that was unable, and failures has the errors of the nodes that did not answer.
-	failed   *answer
-	failures error
-}
+const (
+	// noAnswer is a broken connection or a timeout.
+	noAnswer replyKind = iota
+	// stillChecking means that the node waits for its beacon nodes, and expects the request again.
+	stillChecking
+	// nodeFailure means that the node has no leader, for example, or no beacon node that answers.
+	nodeFailure
+	// skipped stands for a node of a closed cluster, which was not asked.
+	skipped
+	// notKeysteward is the answer of another program, such as an ingress.
+	notKeysteward
+	// tokenRefused is a localRefusal with status 401.
+	tokenRefused
+	// localRefusal is from a node that has not checked the message, such as "unknown-key". Another
+	// node may have other tokens, flags or keys.
+	localRefusal
+	// emptyList is a list of keys, or a share of a pool, without any key.
+	emptyList
+	// finalRefusal is any other refusal, such as "slashable", or one with an unknown reason.
+	finalRefusal
+	// plainResult is a success that does not show whether the cluster knows the pod.
+	plainResult
+	// shareResult is a share of a pool with keys.
+	shareResult
+	// podResult is a signature, or a list with the pod's keys.
+	podResult
+)
 
-// outcome is the result of asking one node.
-type outcome struct {
-	node   int64
+// origin says whether a node belongs to the pod's cluster. Of two objections, the higher origin is
+// better.
+type origin int
+
+const (
+	otherCluster origin = iota
+	// unknownCluster is a node that names no cluster, and any node while the proxy has no own one.
+	unknownCluster
+	// ownCluster is the one that last decided a request with a podResult or a shareResult.
+	ownCluster
+)
+
+// reply is what came of asking one node.
+type reply struct {
+	node int64
+	kind replyKind
+	// cluster is the ID that the node has named, or empty. origin is as of the reply's arrival.
+	cluster string
+	origin  origin
+	// answer is nil for noAnswer and skipped.
 	answer *answer
-	err    error
 }
 
-// askAll returns the first final answer (refusals.go). It begins with the current node.
-func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	order := p.clusters.order(p.current.Load())
-	q := inquiry{
-		proxy: p, request: r, body: body, summary: m, began: time.Now(), first: order[0], unasked: order,
-		pending: map[int64]time.Time{}, outcomes: make(chan outcome, len(order)), vetoes: map[string]*answer{},
-	}
-	q.askNext(ctx)
-	for {
-		var silence <-chan time.Time
-		switch wait := q.patience(); {
-		case wait > 0:
-			silence = time.After(wait)
-		case len(q.unasked) > 0 && !hasEnded(ctx): // Otherwise the next node would still get the request as part of a batch.
-			q.askNext(ctx)
-			continue
-		case len(q.pending) == 0, q.refusals.areShared(len(order)):
-			return q.result()
-		}
-		select {
-		case <-silence:
-		case o := <-q.outcomes:
-			if q.isFinal(ctx, o) {
-				return o.answer, nil
-			}
-		}
-	}
+// progress is all that is known about an inquiry.
+type progress struct {
+	// replies is in the order of arrival. A stillChecking is removed when its node is asked again.
+	replies []reply
+	// nodes counts all nodes. Of those, unasked were not yet asked, and pending owe an answer.
+	nodes, unasked, pending int
+	// nextCluster is the cluster that the next unasked node has last named.
+	nextCluster string
+	// expectsAnswer is set while a pending node has not been silent for long.
+	expectsAnswer bool
+	// hasTime is set until the request is canceled or times out.
+	hasTime bool
+	// memoryChecked is set once row 3 has not found the refusal.
+	memoryChecked bool
 }
 
-// hasEnded reports whether the request was canceled or has timed out. Checking ctx.Err is not enough, because a batch with the same
-// deadline can fail before this context's timer fires.
-func hasEnded(ctx context.Context) bool {
-	deadline, limited := ctx.Deadline()
-	return ctx.Err() != nil || (limited && time.Until(deadline) <= 0)
+type action int
+
+const (
+	returnDecision action = iota
+	askAgain
+	returnIfRemembered
+	waitForReply
+	skipNext
+	askNext
+	returnAndRemember
+	returnFallback
+	fail
+)
+
+// step is what an inquiry does next.
+type step struct {
+	action action
+	// reply is the one to return, or the one whose node is asked again.
+	reply *reply
+	// objection is the best objection that a decision overrules, or that a failure leaves open.
+	objection *reply
 }
 
-// patience returns how much longer the pending nodes have the request to themselves.
-func (q *inquiry) patience() (longest time.Duration) {
-	for node, silentAt := range q.pending {
-		wait := time.Until(silentAt)
-		if wait <= 0 && q.summary.kind == attestationType {
-			wait = q.proxy.window.patienceWith(node)
-		}
-		longest = max(longest, wait)
-	}
-	return longest
-}
-
-// askNext gives the next node the rest of the first tryTime, or else its part of a second one. So a healthy node is asked in time
-// even if the largest minority hangs.
-func (q *inquiry) askNext(ctx context.Context) {
-	p := q.proxy
-	node := q.unasked[0]
-	q.unasked = q.unasked[1:]
-	if veto := q.vetoes[p.clusters.namedBy(node)]; veto != nil {
-		q.refusals.add(veto, final, foreign)
-		return
-	}
-	rest := p.tryTime - time.Since(q.began)
-	part := p.tryTime / time.Duration(max(2, len(p.nodes)/2))
-	q.send(ctx, node, max(rest, part))
-}
-
-func (q *inquiry) send(ctx context.Context, node int64, patience time.Duration) {
-	q.pending[node] = time.Now().Add(patience)
-	go func() {
-		a, err := q.proxy.attempt(ctx, node, q.request, q.body, q.summary)
-		q.outcomes <- outcome{node, a, err}
-	}()
-}
-
-// isFinal records an outcome, and reports whether it is the answer to the request.
-func (q *inquiry) isFinal(ctx context.Context, o outcome) bool {
-	p := q.proxy
-	delete(q.pending, o.node)
-	if o.err != nil {
-		q.failures = errors.Join(q.failures, o.err)
-		// Send new requests to the next node from now on, even though it has not answered yet. Otherwise they would all try
-		// the failed node first, for as long as an election takes.
-		if !hasEnded(ctx) {
-			p.current.CompareAndSwap(o.node, (o.node+1)%int64(len(p.nodes)))
-		}
-		return false
-	}
-	switch w := worthOf(q.request, o.answer); w {
-	case askAgain:
-		q.failures = fmt.Errorf("%s: %.200s", p.nodes[o.node].Host, reasonIn(o.answer.body))
-		if !hasEnded(ctx) {
-			q.send(ctx, o.node, p.tryTime)
-		}
-	case unable:
-		q.failed = o.answer
-		p.cfg.Logger.Debug("signer failed", "signer", p.nodes[o.node].Host, "status", o.answer.status, "answer", string(o.answer.body))
-	default:
-		return q.counts(o, w)
-	}
-	return false
-}
-
-// counts reports whether a result or a refusal is that of the pod's cluster, and otherwise keeps it for [inquiry.result].
-func (q *inquiry) counts(o outcome, w worth) bool {
-	p := q.proxy
-	cluster := o.answer.cluster()
-	if veto := q.vetoes[cluster]; veto != nil {
-		q.refusals.add(veto, final, foreign)
-		return false
-	}
-	s := p.clusters.standingOf(cluster)
-	// A foreign cluster may have a pool of the same name, and let any pod join it.
-	provesOwn := w == knowsPod && (s != foreign || q.request.URL.Path != sharePath)
-	if provesOwn && s != inOwnCluster && cluster != "" {
-		p.clusters.setOwn(cluster)
-	}
-	if provesOwn || (w == final && s != foreign) {
-		q.accept(o.node)
-		return true
-	}
-	if w == final && o.answer.status != http.StatusOK {
-		q.vetoes[cluster] = o.answer
-	}
-	q.refusals.add(o.answer, w, s)
-	isCredible := w != unintelligible && s != foreign
-	return isCredible && q.refusals.count == 1 && p.shared.accepts(classOf(q.summary, o.answer))
-}
-
-func (q *inquiry) accept(node int64) {
-	if q.refusals.best != nil {
-		q.proxy.shared.forget()
-		q.failures = errors.Join(q.failures, q.refusals.asError())
-	}
-	if node != q.first {
-		q.proxy.switchTo(node, q.failures)
-	}
-}
-
-// result returns what is left if no answer was final: a refusal that is probably the cluster's, or else the last failure of a node,
-// or else an error, after which the request is repeated. A request with a veto is never repeated, because that would forget the veto.
-func (q *inquiry) result() (*answer, error) {
-	f := &q.refusals
+// nextStep applies the rows at the head of this file.
+func nextStep(p progress) step {
+	t := tallyOf(p.replies)
+	mayAskOn := p.hasTime && p.unasked > 0
 	switch {
-	case f.areShared(len(q.proxy.nodes)):
-		q.proxy.shared.remember(classOf(q.summary, f.best))
-		return f.best, nil
-	case f.standing == inOwnCluster:
-		return f.best, nil
-	case q.failed != nil:
-		return q.failed, nil
-	case len(q.vetoes) > 0:
-		return f.best, nil
-	case f.best != nil:
-		return nil, errors.Join(q.failures, f.asError())
+	case t.decision != nil:
+		return step{action: returnDecision, reply: t.decision, objection: t.best}
+	case t.checking != nil && p.hasTime:
+		return step{action: askAgain, reply: t.checking}
+	case t.objections == 1 && t.bestOrigin() != otherCluster && !p.memoryChecked:
+		return step{action: returnIfRemembered, reply: t.best}
+	case p.expectsAnswer:
+		return step{action: waitForReply}
+	case mayAskOn && slices.Contains(t.closed, p.nextCluster):
+		return step{action: skipNext}
+	case mayAskOn:
+		return step{action: askNext}
+	case t.agree(p.nodes):
+		return step{action: returnAndRemember, reply: t.best}
+	case p.pending > 0:
+		return step{action: waitForReply}
+	case t.bestOrigin() == ownCluster:
+		return step{action: returnFallback, reply: t.best}
+	case t.failure != nil:
+		return step{action: returnFallback, reply: t.failure}
+	case len(t.closed) > 0:
+		return step{action: returnFallback, reply: t.best}
 	}
-	return nil, q.failures
+	return step{action: fail, objection: t.best}
+}
+
+// tally sums up replies by the first table at the head of this file.
+type tally struct {
+	decision *reply
+	// checking is the last reply, if that is stillChecking. failure is the last nodeFailure.
+	checking, failure *reply
+	objections        int
+	best              *reply
+	// closed has the IDs of the closed clusters.
+	closed []string
+}
+
+func tallyOf(replies []reply) tally {
+	var t tally
+	for i := range replies {
+		r := &replies[i]
+		t.checking = nil
+		switch {
+		case r.kind == noAnswer:
+		case r.kind == stillChecking:
+			t.checking = r
+		case r.kind == nodeFailure:
+			t.failure = r
+		case slices.Contains(t.closed, r.cluster):
+			t.objections++
+		case r.decides():
+			t.decision = r
+			return t
+		default:
+			t.addObjection(r)
+		}
+	}
+	return t
+}
+
+func (t *tally) addObjection(r *reply) {
+	t.objections++
+	if t.best == nil || r.isBetterThan(t.best) {
+		t.best = r
+	}
+	if r.kind == finalRefusal {
+		t.closed = append(t.closed, r.cluster)
+	}
+}
+
+// bestOrigin is otherCluster if there is no objection.
+func (t *tally) bestOrigin() origin {
+	if t.best == nil {
+		return otherCluster
+	}
+	return t.best.originAsObjection()
+}
+
+func (t *tally) agree(nodes int) bool {
+	switch {
+	case t.objections == nodes:
+		return true
+	case t.bestOrigin() == otherCluster:
+		return false
+	}
+	return t.best.kind == emptyList || t.objections > nodes/2
+}
+
+func (r *reply) decides() bool {
+	return r.kind == podResult || (r.kind >= finalRefusal && r.origin != otherCluster)
+}
+
+func (r *reply) originAsObjection() origin {
+	if r.kind == notKeysteward {
+		return otherCluster
+	}
+	return r.origin
+}
+
+func (r *reply) kindAsObjection() replyKind {
+	if r.kind == plainResult {
+		return finalRefusal
+	}
+	return r.kind
+}
+
+func (r *reply) isBetterThan(other *reply) bool {
+	byOrigin := cmp.Compare(r.originAsObjection(), other.originAsObjection())
+	byKind := cmp.Compare(r.kindAsObjection(), other.kindAsObjection())
+	return cmp.Or(byOrigin, byKind) > 0
 }

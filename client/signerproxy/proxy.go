@@ -84,7 +84,7 @@ type Proxy struct {
 	// announced is the index of the node that was last logged as being in use.
 	announced atomic.Int64
 	clusters  clusters
-	shared    sharedRefusals
+	agreed    agreedRefusals
 	failures  failures
 	metrics   *metrics
 	// sharer is nil if Config.Share is nil.

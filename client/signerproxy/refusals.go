@@ -3,7 +3,6 @@ package signerproxy
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// This file decides whether one node's answer counts as the cluster's. A refusal is final, because some guards are each member's
-// own: each asks its own beacon nodes. Asking on after a refusal would find the one member that cannot see the danger.
+// This file finds the kind of a node's answer (inquiry.go), and remembers the refusals on which the
+// nodes have agreed.
 
 // ownReasons has the exceptions: the refusals of a node that has not checked the message, and may have other tokens or flags than the
 // rest. Such a refusal is returned only if the other nodes have nothing better. A reason that is not listed is final.
@@ -41,67 +40,45 @@ const (
 	signatureDigits = 192
 )
 
-// worth says what an answer means for its request. Of two answers that are not final, the one with the higher worth is returned.
-type worth int
-
-const (
-	// askAgain means that the node waits for its beacon nodes, and expects the request again.
-	askAgain worth = iota
-	// unable is a node's failure, such as having no leader, or no answer from its beacon nodes.
-	unable
-	// unintelligible is no answer of a Keysteward node.
-	unintelligible
-	// tokenRefused says less than any other refusal.
-	tokenRefused
-	// refusedByOne is any other of the ownReasons.
-	refusedByOne
-	// noKeys is an empty list of keys.
-	noKeys
-	// final is a refusal, or a result that says nothing about whose cluster it is.
-	final
-	// knowsPod is a result from a cluster in which the pod has keys.
-	knowsPod
-)
-
-func worthOf(r *http.Request, a *answer) worth {
+func kindOf(r *http.Request, a *answer) replyKind {
 	if a.status == http.StatusOK {
-		return worthOfResult(r, a)
+		return kindOfResult(r, a)
 	}
 	f := failureIn(a.body)
 	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such as Kubernetes, have reasons too.
 	mayProtect := a.status == http.StatusPreconditionFailed || (a.isOurs() && f.Reason != "")
 	switch {
 	case f.Undecided && a.status == http.StatusAccepted:
-		return askAgain
+		return stillChecking
 	case f.Undecided:
-		return final
+		return finalRefusal
 	case f.Unopposed, a.status >= http.StatusInternalServerError:
-		return unable
+		return nodeFailure
 	case mayProtect && !slices.Contains(ownReasons, f.Reason):
-		return final
+		return finalRefusal
 	case f.Code == 0 && !a.isOurs():
-		return unintelligible
+		return notKeysteward
 	case a.status == http.StatusUnauthorized:
 		return tokenRefused
 	}
-	return refusedByOne
+	return localRefusal
 }
 
-func worthOfResult(r *http.Request, a *answer) worth {
+func kindOfResult(r *http.Request, a *answer) replyKind {
 	switch {
 	case r.URL.Path == sharePath:
-		return worthOfShare(a.body)
+		return kindOfShare(a.body)
 	case r.URL.Path == publicKeysPath:
-		return worthOfList(a.body)
+		return kindOfList(a.body)
 	case r.Method != http.MethodPost:
-		return final
+		return plainResult
 	case a.isOurs(), looksSigned(a.body):
-		return knowsPod
+		return podResult
 	}
-	return unintelligible
+	return notKeysteward
 }
 
-func worthOfShare(body []byte) worth {
+func kindOfShare(body []byte) replyKind {
 	var share struct {
 		SecondsPerSlot int64             `json:"secondsPerSlot"`
 		ShareVersion   string            `json:"shareVersion"`
@@ -109,24 +86,24 @@ func worthOfShare(body []byte) worth {
 	}
 	switch {
 	case json.Unmarshal(body, &share) != nil, share.SecondsPerSlot < 1:
-		return unintelligible
+		return notKeysteward
 	case share.ShareVersion == noKeysVersion:
-		return noKeys
+		return emptyList
 	case len(share.Keys) > 0:
-		return knowsPod
+		return shareResult
 	}
-	return final
+	return plainResult
 }
 
-func worthOfList(body []byte) worth {
+func kindOfList(body []byte) replyKind {
 	var keys []json.RawMessage
 	switch {
 	case json.Unmarshal(body, &keys) != nil:
-		return unintelligible
+		return notKeysteward
 	case len(keys) == 0:
-		return noKeys
+		return emptyList
 	}
-	return knowsPod
+	return podResult
 }
 
 // looksSigned accepts a signature as text or in a JSON object.
@@ -141,48 +118,17 @@ func (a *answer) isOurs() bool {
 	return a.cluster() != "" || a.header.Get(wire.SignerBatchHeader) != ""
 }
 
-// refusals collects the answers to one request that were not final.
-type refusals struct {
-	count int
-	// best is the one to return, worth is its worth, and standing is that of its cluster.
-	best     *answer
-	worth    worth
-	standing standing
-}
-
-func (f *refusals) add(a *answer, w worth, s standing) {
-	f.count++
-	if w == unintelligible {
-		s = foreign
-	}
-	betterInCluster := s == f.standing && w > f.worth
-	if f.best == nil || s > f.standing || betterInCluster {
-		f.best = a
-		f.worth = w
-		f.standing = s
-	}
-}
-
-// areShared reports whether the refusal is that of the pod's cluster, as far as the proxy can tell after it has tried all nodes.
-func (f *refusals) areShared(nodes int) bool {
-	suffices := f.count > nodes/2 || f.worth == noKeys
-	return f.count == nodes || (suffices && f.standing != foreign)
-}
-
-func (f *refusals) asError() error {
-	return fmt.Errorf("an answer with status %d that may be one signer's own: %.200s", f.best.status, strings.TrimSpace(reasonIn(f.best.body)))
-}
-
 const (
-	// recheckEvery is how often one request asks all nodes again about a refusal that they have shared.
+	// recheckEvery is how often one request asks all nodes again about a refusal on which they have agreed.
 	recheckEvery = 5 * time.Second
-	// maxShared bounds the remembered refusals, whose reasons and types come from outside.
-	maxShared = 256
+	// maxAgreed bounds the remembered refusals, whose reasons and types come from outside.
+	maxAgreed = 256
 )
 
-// sharedRefusals remembers the refusals that the nodes have shared, so that a pod with a wrong token does not send all its requests
-// to all of them. Blocks are rare and precious, so they always go on.
-type sharedRefusals struct {
+// agreedRefusals remembers the refusals on which the nodes have agreed, so that a pod with a wrong
+// token does not send all its requests to all of them. Blocks are rare and precious, so they always
+// go on.
+type agreedRefusals struct {
 	mu sync.Mutex
 	// checkedAt is when a request last went on to the other nodes.
 	checkedAt map[refusalClass]time.Time
@@ -197,32 +143,33 @@ func classOf(m summary, a *answer) refusalClass {
 	return refusalClass{kind: m.kind, reason: failureIn(a.body).Reason, status: a.status}
 }
 
-// accepts reports whether a refusal can be returned at once. Otherwise the caller asks the other nodes.
-func (s *sharedRefusals) accepts(class refusalClass) bool {
+// recall reports whether a refusal can be returned at once. If its recheck is due, only one caller
+// gets false, and asks the other nodes.
+func (s *agreedRefusals) recall(class refusalClass) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, shared := s.checkedAt[class]
-	if shared && time.Since(at) >= recheckEvery {
+	at, known := s.checkedAt[class]
+	if known && time.Since(at) >= recheckEvery {
 		s.checkedAt[class] = time.Now()
 		return false
 	}
-	return shared
+	return known
 }
 
-func (s *sharedRefusals) remember(class refusalClass) {
+func (s *agreedRefusals) remember(class refusalClass) {
 	if strings.HasPrefix(class.kind, "BLOCK") {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.checkedAt == nil || len(s.checkedAt) >= maxShared {
+	if s.checkedAt == nil || len(s.checkedAt) >= maxAgreed {
 		s.checkedAt = map[refusalClass]time.Time{}
 	}
 	s.checkedAt[class] = time.Now()
 }
 
 // forget is called when one node has served what another refused.
-func (s *sharedRefusals) forget() {
+func (s *agreedRefusals) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.checkedAt)

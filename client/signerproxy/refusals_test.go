@@ -85,7 +85,7 @@ func TestRefusalWithoutDeclaredExceptionIsFinal(t *testing.T) {
 	}
 }
 
-func TestSharedRefusalDoesNotTripleTheLoad(t *testing.T) {
+func TestAgreedRefusalDoesNotTripleTheLoad(t *testing.T) {
 	t.Parallel()
 	var repaired atomic.Bool
 	refuse := refuses(http.StatusNotFound, "unknown-key")
@@ -97,8 +97,8 @@ func TestSharedRefusalDoesNotTripleTheLoad(t *testing.T) {
 		}
 	})
 	age := func(by time.Duration) {
-		for class := range p.shared.checkedAt {
-			p.shared.checkedAt[class] = time.Now().Add(-by)
+		for class := range p.agreed.checkedAt {
+			p.agreed.checkedAt[class] = time.Now().Add(-by)
 		}
 	}
 	for range 10 {
@@ -116,7 +116,7 @@ func TestSharedRefusalDoesNotTripleTheLoad(t *testing.T) {
 	require.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, aVote).Code)
 }
 
-func TestSharedRefusalDoesNotWaitForANodeThatHangs(t *testing.T) {
+func TestAgreedRefusalDoesNotWaitForANodeThatHangs(t *testing.T) {
 	t.Parallel()
 	refuse := refuses(http.StatusNotFound, "unknown-key")
 	p, _ := proxyOf(t, refuse, silent, refuse)

@@ -162,10 +162,10 @@ func (w *window) signedBy(node int64) {
 	w.signedAt[node] = time.Now()
 }
 
-// patienceWith returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
+// extraTimeFor returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
 // still signs does not hang, and sending its requests to other nodes too would multiply the load. While the window sheds, a
 // node may even let all requests in flight time out once.
-func (w *window) patienceWith(node int64) time.Duration {
+func (w *window) extraTimeFor(node int64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch silent := time.Since(w.signedAt[node]); {

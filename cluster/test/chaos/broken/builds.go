@@ -113,7 +113,7 @@ var builds = []build{
 		edits: []edit{ignoreStalls},
 	},
 	{name: "first-refusal-is-final", phase: duties, only: "wrong-answers", expected: "missed duty .*answers for the signer", edits: []edit{
-		{"client/signerproxy/inquiry.go", "if provesOwn || (w == final", "if true || (w == final"},
+		{"client/signerproxy/inquiry.go", "return r.kind == podResult ||", "return true ||"},
 	}},
 }
 
