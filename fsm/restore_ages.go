@@ -11,11 +11,55 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A value dates from when the operator chose it, whichever restore carried it.
+// A restore replaces the running state, which is then called discarded, with a backup. Where they
+// differ about a pool, a cloud or a token, it must know whether the operator changed her mind after
+// the backup. If she did, the row is disputed: the safe side is in force until she chooses again
+// (restore_revocations.go). If she did not, the backup's row is in force. This file decides that.
 //
-// No clock or counter orders two states, because a new cluster starts again from its backup's. But every choice has an audit record,
-// also in the backups of older releases. A state has seen a choice if its log has that record, or if a restore has noted the record
-// when it dropped it. If the backup has seen all that the discarded state has about a topic, that state has taken nothing back.
+// A value dates from when the operator chose it, whichever restore carried it. No clock or counter
+// orders two states, because a new cluster starts again from its backup's. But every choice has an
+// audit record, also in the backups of older releases, and each record is about one topic, such as
+// one pool. A state has seen a choice if its log has that record, or if a restore has noted the
+// record when it dropped it. The first row that applies gives the age of a topic:
+//
+//	if the discarded state                                   its version is
+//	-------------------------------------------------------  ----------------------------------
+//	continues the backup, without a restore since then       later: a difference is disputed
+//	has seen no choice about it that the backup has not      older: the backup's is in force
+//	has such a choice, made since its own last restore       later
+//	has seen every choice about it that the backup has       later
+//	and the backup each have a choice that the other lacks   unknown: disputed, marked unordered
+//
+// Choices that are no longer known one by one, as in a trimmed audit log, count as a choice about
+// every topic.
+//
+// # A timeline with two restores
+//
+// The pools a, b and c pay their fees to the address X. TestTimelineOfTwoRestores plays this.
+//
+//	day        event                                    the running state has seen
+//	---------  ---------------------------------------  ---------------------------------
+//	Monday     Backup M is taken.
+//	Tuesday    Choice 1: a pays Y. Backup T is taken.   1
+//	Wednesday  Choice 2: b pays Y.                      1, 2
+//	Thursday   M is restored by mistake.                1, 2 (both dropped, and noted)
+//	Friday     Choice 3: c pays Y.                      1, 2, 3
+//	Saturday   T is restored.                           1; 2 and 3 (dropped, and noted)
+//
+// On Thursday the discarded state continues M, so it is later in every topic. The pools a and b are
+// disputed between X and Y. The pool c does not differ.
+//
+// On Saturday the discarded state descends from M, so it is older than T in one topic and later in
+// two. T has seen only choice 1.
+//
+//   - Pool a is older, because T has seen the only choice about it. It pays Y, and its dispute ends.
+//   - Pool b is later, because the note proves choice 2. Its dispute goes on. Without the note, the
+//     discarded state would look older, and the operator's Y would be lost without a word.
+//   - Pool c is later, because choice 3 was made since the last restore. It is now disputed.
+//
+// An age is unknown only between two histories. Say that the cluster is lost on Wednesday, and a
+// new one restores M, lets a pay Z, and takes backup N. If a third cluster restores T and then N,
+// each of its two states has a choice about a that the other has not seen.
 
 // age says how the discarded state's version of something relates to the backup's.
 type age int

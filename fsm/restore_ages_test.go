@@ -32,6 +32,42 @@ func (r *replica) requireRival(recipient byte, unordered bool) {
 	require.Equal(r.t, unordered, d.GetUnordered())
 }
 
+// TestTimelineOfTwoRestores plays the timeline at the head of restore_ages.go.
+func TestTimelineOfTwoRestores(t *testing.T) {
+	t.Parallel()
+	x := bytes.Repeat([]byte{1}, addressLength)
+	y := bytes.Repeat([]byte{2}, addressLength)
+	r := newReplica(t)
+	pay := func(pool string, recipient []byte) {
+		r.putPool(pool, func(s *fsmpb.PoolSettings) { s.FeeRecipient = recipient })
+	}
+	rivals := func() map[string][]byte {
+		all := map[string][]byte{}
+		for p := range r.View().Pools() {
+			if d := p.GetDisputed(); d != nil {
+				require.False(t, d.GetUnordered(), p.GetName())
+				all[p.GetName()] = d.GetDiscarded().GetFeeRecipient()
+			}
+		}
+		return all
+	}
+	pay("a", x)
+	pay("b", x)
+	pay("c", x)
+	monday := r.View()
+	pay("a", y)
+	tuesday := r.View()
+	pay("b", y)
+
+	r.restoreAndConfirm(monday)
+	require.Equal(t, map[string][]byte{"a": y, "b": y}, rivals())
+
+	pay("c", y)
+	r.restoreAndConfirm(tuesday)
+	require.Equal(t, map[string][]byte{"b": y, "c": y}, rivals())
+	require.Equal(t, y, r.View().Pool("a").GetSettings().GetFeeRecipient())
+}
+
 func TestBackupsOfAnyLevelAreOrdered(t *testing.T) {
 	t.Parallel()
 	for level := uint32(PoolLevel); level <= FeatureLevel; level++ {
