@@ -116,8 +116,9 @@ chaos-broken: setup ## check that the chaos test detects broken builds; BROKEN="
 	@scripts/test/chaos-broken $(BROKEN)
 
 .PHONY: model
-model: setup ## play HISTORIES (100000) incidents against the model of restores, and check that it fails without any one rule
-	@go test -tags broken -vet=off -timeout 60m -v -run 'TestRestoresInAnyHistory|TestModel' ./fsm -histories '$(or $(HISTORIES),100000)'
+model: setup ## play HISTORIES (100000) incidents from SEED (0) against the model of restores, and check that it fails without any one rule
+	@go test -tags broken -vet=off -timeout 60m -v -run 'TestRestoresInAnyHistory|TestModel' ./fsm \
+		-histories '$(or $(HISTORIES),100000)' -first-history '$(or $(SEED),0)'
 
 .PHONY: elections
 elections: setup ## play HISTORIES (2000) in the simulation of elections, and check that it fails without any one rule
