@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,8 +16,18 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// trap injects a fault at one step of a leader. Steps are its requests to the chain and its proposals.
-// Other effects are not visible from outside, so this covers all points of failure.
+// These tests prove that each key's deposit is paid exactly once, wherever its leader fails.
+//
+// They first count the steps of a leader that makes deposits without a fault. Then they repeat that
+// run for each step, on a real go-ethereum chain, and kill the leader there, pause it, or drop the
+// step's response. After each run:
+//
+//   - The deposit contract has exactly one valid deposit for each key.
+//   - Only those deposits have used the funding account's nonces.
+//   - The state is consistent, and no deposit waits.
+
+// trap injects a fault at one step of a leader. Steps are its requests to the chain and its
+// proposals. Other effects are not visible from outside, so this covers all points of failure.
 type trap struct {
 	mu     sync.Mutex
 	steps  int
@@ -63,8 +74,8 @@ func (x *trap) after(f *chaintest.Front, in *fsmtest.Session) {
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 }
 
-// run makes passes, with a block after each, until ctx ends or nothing changes. It gives up after ten failed passes, because
-// a deposed leader fails forever.
+// run makes passes, with a block after each, until ctx ends or nothing changes. It gives up after
+// ten failed passes, because a deposed leader fails forever.
 func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Session) {
 	failures := 0
 	for range 100 {
@@ -91,8 +102,11 @@ func TestFaultsAtEveryFifthStep(t *testing.T) {
 func testFaults(t *testing.T, stride int) {
 	t.Helper()
 	for name, test := range map[string]func(*testing.T, int){
-		"leader fails": testLeaderFails, "response is lost": testResponseIsLost, "leader is paused": testLeaderIsPaused,
-		"top-up is paid once": testTopUpIsPaidOnce, "execution client fails": testClientFails,
+		"leader fails":           testLeaderFails,
+		"response is lost":       testResponseIsLost,
+		"leader is paused":       testLeaderIsPaused,
+		"top-up is paid once":    testTopUpIsPaidOnce,
+		"execution client fails": testClientFails,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -106,9 +120,12 @@ const (
 	crashFlight = 1 // so that there are several passes
 )
 
+// faultyRun injects a fault at one step, and then completes the deposits.
+type faultyRun func(t *testing.T, s *scene, step int)
+
 // walk calls do for the steps of a leader that makes deposits, each time with a new cluster,
-// account and seed. do must complete the deposits. It runs without and with other problems.
-func walk(t *testing.T, stride int, do func(t *testing.T, s *scene, step int)) {
+// account and seed. It runs without and with other problems.
+func walk(t *testing.T, stride int, do faultyRun) {
 	t.Helper()
 	t.Run("no other problems", func(t *testing.T) {
 		walkOver(t, stride, crashKeys, func(*scene) {}, do)
@@ -150,14 +167,18 @@ func (s *scene) cheap(call chaintest.Call) bool {
 	return false
 }
 
-func walkOver(t *testing.T, stride, keys int, prepare func(*scene), do func(t *testing.T, s *scene, step int)) {
+func walkOver(t *testing.T, stride, keys int, prepare func(*scene), do faultyRun) {
 	t.Helper()
 	c := chaintest.NewChain(t)
+	now := time.Now()
 	newCrashScene := func(t *testing.T, number int) *scene {
 		t.Helper()
 		s := freshScene(t, c, number, func(cfg *Config) {
 			cfg.InFlight = crashFlight
 			cfg.ReplaceAfter = 1
+			// The leader records its funds at intervals. With a real clock, a slow run would have
+			// more steps than a fast one.
+			cfg.Now = func() time.Time { return now }
 		})
 		prepare(s)
 		s.Ask("a", uint32(keys))
@@ -193,7 +214,10 @@ func testLeaderFails(t *testing.T, stride int) {
 		t.Helper()
 		ctx, die := context.WithCancel(t.Context())
 		defer die()
-		x := newTrap(step, func() bool { die(); return false })
+		x := newTrap(step, func() bool {
+			die()
+			return false
+		})
 		leader := s.Begin()
 		x.before(s.Front, leader)
 		x.run(ctx, s, s.controller(), leader)
@@ -227,14 +251,21 @@ func testLeaderIsPaused(t *testing.T, stride int) {
 		defer wake()
 		asleep := s.Begin()
 		first := s.controller()
-		x := newTrap(step, func() bool { <-paused.Done(); return true })
+		x := newTrap(step, func() bool {
+			<-paused.Done()
+			return true
+		})
 		x.before(s.Front, asleep)
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
 			x.run(t.Context(), s, first, asleep)
 		}()
-		<-x.sprung
+		select {
+		case <-x.sprung:
+		case <-ended:
+		}
+		require.True(t, x.isSprung())
 
 		s.cfg.RPC = []string{chaintest.NewFront(t, s.Backend).URL}
 		s.runUntilStable(s.controller(), s.Begin())
