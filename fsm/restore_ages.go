@@ -12,23 +12,28 @@ import (
 )
 
 // A restore replaces the running state, which is then called discarded, with a backup. Where they
-// differ about a pool, a cloud or a token, it must know whether the operator changed her mind after
-// the backup. If she did, the row is disputed: the safe side is in force until she chooses again
-// (restore_revocations.go). If she did not, the backup's row is in force. This file decides that.
+// differ about a pool, a logical cloud or a token, it must know whether the operator changed her
+// mind after the backup. If she did not, the backup's version is in force. If she did, the object is
+// disputed: both versions are kept, and until she chooses again, each field has the value that is
+// safe (restore_sides.go). This file tells the two cases apart.
 //
-// A value dates from when the operator chose it, whichever restore carried it. No clock or counter
-// orders two states, because a new cluster starts again from its backup's. But every choice has an
-// audit record, also in the backups of older releases, and each record is about one topic, such as
-// one pool. A state has seen a choice if its log has that record, or if a restore has noted the
-// record when it dropped it. The first row that applies gives the age of a topic:
+// A value dates from when the operator chose it, and not from when a restore brought it back. No
+// clock or counter orders two states, because a new cluster repeats the counters that follow its
+// backup. But every choice has an audit record, also in the backups of older releases, and each
+// record is about one topic, such as one pool. A restore drops the records that the backup lacks,
+// and notes their hashes; backups and later restores carry these notes on. A state has seen a choice
+// if it has the record or the note.
 //
-//	if the discarded state                                   its version is
-//	-------------------------------------------------------  ----------------------------------
-//	continues the backup, without a restore since then       later: a difference is disputed
-//	has seen no choice about it that the backup has not      older: the backup's is in force
-//	has such a choice, made since its own last restore       later
-//	has seen every choice about it that the backup has       later
-//	and the backup each have a choice that the other lacks   unknown: disputed, marked unordered
+// For each topic, the first line that applies gives the age of the discarded state's version:
+//
+//	if                                                          that version is
+//	----------------------------------------------------------  -------------------------------
+//	the same cluster took the backup, and had no restore since  later: a difference is disputed
+//	the backup has seen all choices of the discarded state      older, or the same: no dispute
+//	the backup lacks a choice made since the last restore       later
+//	the discarded state has seen all choices of the backup      later
+//	each has seen a choice that the other has not               unknown: disputed, and the
+//	                                                            operator is told so
 //
 // Choices that are no longer known one by one, as in a trimmed audit log, count as a choice about
 // every topic.
@@ -40,26 +45,27 @@ import (
 //	day        event                                    the running state has seen
 //	---------  ---------------------------------------  ---------------------------------
 //	Monday     Backup M is taken.
-//	Tuesday    Choice 1: a pays Y. Backup T is taken.   1
-//	Wednesday  Choice 2: b pays Y.                      1, 2
-//	Thursday   M is restored by mistake.                1, 2 (both dropped, and noted)
-//	Friday     Choice 3: c pays Y.                      1, 2, 3
-//	Saturday   T is restored.                           1; 2 and 3 (dropped, and noted)
+//	Tuesday    Choice 1: a pays Y. Backup T is taken.   1 (record)
+//	Wednesday  Choice 2: b pays Y.                      1 and 2 (records)
+//	Thursday   M is restored by mistake.                1 and 2 (notes)
+//	Friday     Choice 3: c pays Y.                      1 and 2 (notes), 3 (record)
+//	Saturday   T is restored.                           1 (record), 2 and 3 (notes)
 //
-// On Thursday the discarded state continues M, so it is later in every topic. The pools a and b are
-// disputed between X and Y. The pool c does not differ.
+// On Thursday the first line applies, so the discarded state is later in every topic. The pools a
+// and b are disputed between X and Y. The pool c does not differ.
 //
 // On Saturday the discarded state descends from M, so it is older than T in one topic and later in
 // two. T has seen only choice 1.
 //
-//   - Pool a is older, because T has seen the only choice about it. It pays Y, and its dispute ends.
-//   - Pool b is later, because the note proves choice 2. Its dispute goes on. Without the note, the
-//     discarded state would look older, and the operator's Y would be lost without a word.
-//   - Pool c is later, because choice 3 was made since the last restore. It is now disputed.
+//   - Its pool a is older, because T has seen the only choice about it. The pool pays Y, and its
+//     dispute ends.
+//   - Its pool b is later, because the note proves choice 2. The dispute between T's value and Y
+//     goes on. Without the note, the pool would look older, and Y would be lost without a word.
+//   - Its pool c is later, because choice 3 was made since the last restore. It is now disputed.
 //
-// An age is unknown only between two histories. Say that the cluster is lost on Wednesday, and a
-// new one restores M, lets a pay Z, and takes backup N. If a third cluster restores T and then N,
-// each of its two states has a choice about a that the other has not seen.
+// For an unknown age, say that the cluster is lost on Wednesday, and a new one restores M, lets a
+// pay Z, and takes backup N. If a third cluster restores T and then N, each of the two states has
+// seen a choice about a that the other has not, and neither choice was made since the last restore.
 
 // age says how the discarded state's version of something relates to the backup's.
 type age int

@@ -10,58 +10,67 @@ import (
 //
 // Two things must hold:
 //
-//   - No signature overtakes the refusal of a node that works. Each node checks a vote with its own
-//     beacon nodes, so asking on would find the one node that cannot see the danger.
+//   - After a node has checked a message and refused it, no other node of its cluster is asked. Each
+//     node checks a vote with its own beacon nodes, so asking on would find the one node that cannot
+//     see the danger. For that reason, the nodes are also not asked all at once.
 //   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
 //     program, or hang.
 //
-// First, each reply is sorted by its kind and by the cluster that it came from:
+// The own cluster is the one that last showed that it knows the pod. A node's cluster is unknown if
+// it names none, or if the proxy has no own one yet. Each reply is a decision, an objection or
+// neither. A decision ends the inquiry. An objection is kept, and returned if nothing better comes.
 //
-//	kind of reply             own or unknown cluster   other cluster
-//	------------------------  -----------------------  ------------------------------------
-//	podResult                 decides                  decides, because the pod has moved
-//	shareResult               decides                  objects, because any pod may join there
-//	plainResult               decides                  objects
-//	finalRefusal              decides                  objects, and closes that cluster
-//	emptyList                 objects                  objects
-//	localRefusal              objects                  objects
-//	tokenRefused              objects                  objects
-//	notKeysteward             objects, as if it came from another cluster
-//	nodeFailure, noAnswer,    neither decides nor objects
-//	stillChecking
+//	kind of reply  for example            own or unknown cluster  other cluster
+//	-------------  ---------------------  ----------------------  --------------------------------
+//	podResult      a signature            decision                decision: the pod has moved
+//	shareResult    a share with keys      decision                objection: any pod may join there
+//	plainResult    the answer to upcheck  decision                objection
+//	finalRefusal   "slashable"            decision                objection, and closes the cluster
+//	emptyList      a share without keys   objection               objection
+//	localRefusal   "unknown-key"          objection               objection
+//	tokenRefused   status 401             objection               objection
+//	notKeysteward  a web page             objection, as if it came from another cluster
+//	nodeFailure    status 503             neither                 neither
+//	stillChecking  status 202             neither                 neither
+//	noAnswer       a broken connection    neither                 neither
 //
-// A closed cluster stays closed for this inquiry, because it may be the pod's own after a restore.
-// Its other nodes are skipped. Each of them, and each later reply from it that would decide or
-// object, counts as one more objection with the refusal that closed it.
+// To close a cluster means that its refusal binds its other nodes for the rest of the inquiry,
+// because the pod may have moved there in a restore. Those nodes are skipped. Each skipped node, and
+// each later decision or objection from that cluster, only adds one to the number of objections.
 //
 // The best objection is from the own cluster, or else from an unknown one, or else from another.
 // Among those, its kind is nearest to the top of the table, where plainResult and finalRefusal
-// count as equal. Among those, it came first. The nodes agree if
+// count as equal. Among those, it came first. The nodes agree, even if their objections differ, if
 //
 //   - all of them object, or
-//   - the best objection is not from another cluster, and is an emptyList, or
+//   - the best objection is not from another cluster, and is an emptyList, which is the normal
+//     answer for a pod that waits for keys, or
 //   - the best objection is not from another cluster, and more than half of the nodes object.
 //
 // Then the first row that applies is the next step:
 //
 //	    if                                           then
 //	--  -------------------------------------------  --------------------------------------------
-//	 1  a reply decides                              return it
+//	 1  a reply is a decision                        return it
 //	 2  the last reply is stillChecking *            ask that node again
-//	 3  the first objection has just come, and is    return it if the nodes have agreed on such a
-//	    not from another cluster                     refusal in the last seconds; otherwise go on
-//	 4  an asked node has not been silent for long   wait
+//	 3  the first objection has just come, and is    return it if it is remembered (row 7);
+//	    not from another cluster                     otherwise use the rows below
+//	 4  a node owes an answer, and is not silent     wait
 //	 5  the next node's cluster is closed *          skip that node
 //	 6  a node has not been asked *                  ask it
 //	 7  the nodes agree                              return the best objection, and remember it
-//	 8  a silent node may still answer               wait, because it may wait for an election
+//	 8  a silent node owes an answer                 wait, because it may be electing a leader
 //	 9  the best objection is from the own cluster   return it
-//	10  a node has answered with a nodeFailure       return the last one
+//	10  a node has answered with a nodeFailure       return the last such answer
 //	11  a cluster is closed                          return the best objection, because a new
 //	                                                 inquiry would not know that it is closed
 //	12  otherwise                                    fail; the caller starts a new inquiry
 //
 //	* Only while the request has time left.
+//
+// A node is silent once it has owed its answer for about a second (askall.go). An objection is
+// remembered for five seconds, by its status, its reason and the type of the message, unless that
+// is a block (refusals.go). If all inquiries fail, the proxy answers with an error of its own.
 //
 // The scripts in testdata/inquiry have examples of each row.
 
@@ -127,7 +136,7 @@ type progress struct {
 	nodes, unasked, pending int
 	// nextCluster is the cluster that the next unasked node has last named.
 	nextCluster string
-	// expectsAnswer is set while a pending node has not been silent for long.
+	// expectsAnswer is set while a pending node is not yet silent.
 	expectsAnswer bool
 	// hasTime is set until the request is canceled or times out.
 	hasTime bool
