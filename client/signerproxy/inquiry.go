@@ -10,9 +10,9 @@ import (
 //
 // Two things must hold:
 //
-//   - After a node has checked a message and refused it, no other node of its cluster is asked. Each
-//     node checks a vote with its own beacon nodes, so asking on would find the one node that cannot
-//     see the danger. For that reason, the nodes are also not asked all at once.
+//   - After a node has checked a message and refused it, no signature of its cluster is returned.
+//     Each node checks a vote with its own beacon nodes, so asking on would find the one node that
+//     cannot see the danger. For that reason, the nodes are also not asked all at once.
 //   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
 //     program, or hang.
 //
