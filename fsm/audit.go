@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // AuditKept is the number of audit records that the state keeps, unless Meta sets another number.
@@ -23,20 +24,23 @@ const auditedVersion = 2
 func (w *entryTxn) audited() bool { return w.cmd.GetVersion() >= auditedVersion }
 
 // record adds an audit record about a change.
-func (w *entryTxn) record(action, object, detail string) {
+func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 	if !w.audited() {
-		w.append(&fsmpb.Audit{Caller: plainCaller(w.cmd.GetCaller()), Action: action, Object: object, Detail: detail})
+		w.append(&fsmpb.Audit{Caller: plainCaller(w.cmd.GetCaller()), Action: action.Name(), Object: object, Detail: detail})
 		return
 	}
 	w.append(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
-		Action: truncate(action), Object: truncate(object), Detail: truncate(detail), Outcome: audit.OutcomeDone,
+		Action: truncate(action.Name()), Object: truncate(object), Detail: truncate(detail), Outcome: audit.OutcomeDone,
 	})
 }
 
+// actionOf returns the action of a record. Another version can have written one that is not declared.
+func actionOf(a *fsmpb.Audit) auditaction.Action { return auditaction.Named(a.GetAction()) }
+
 // recordKeys records a change of several keys. The detail has their number, then the text, and from [recordsListKeys] on their
 // ordinals. If those do not fit, the keys are divided among several records, each of which is complete in itself.
-func (w *entryTxn) recordKeys(action, object string, pubkeys [][]byte, text string) {
+func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys [][]byte, text string) {
 	summary := plural(len(pubkeys), "key") + text
 	if !w.follows(recordsListKeys) {
 		w.record(action, object, summary)
@@ -60,7 +64,7 @@ func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 }
 
 // recordIfAudited formats and writes an audit record, but only for commands from [auditedVersion] on.
-func (w *entryTxn) recordIfAudited(action, object, format string, args ...any) {
+func (w *entryTxn) recordIfAudited(action auditaction.Action, object, format string, args ...any) {
 	if w.audited() {
 		w.record(action, object, fmt.Sprintf(format, args...))
 	}
@@ -353,7 +357,7 @@ func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 		return Result{Refusal: refuseOperationUnnamed()}
 	}
 	if c.GetFailed() == "" {
-		w.record(c.GetAction(), c.GetObject(), c.GetDetail())
+		w.record(auditaction.Named(c.GetAction()), c.GetObject(), c.GetDetail())
 		return Result{}
 	}
 	w.append(&fsmpb.Audit{

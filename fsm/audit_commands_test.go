@@ -16,6 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // onRecord has the reason why a kind of command needs no audit record; empty if it does. New kinds must be added
@@ -119,6 +120,20 @@ func TestEveryCommandIsOnRecordOrSaysWhyNot(t *testing.T) {
 	require.Len(t, onRecord, fields.Len())
 }
 
+func TestComposedActionsAreDeclared(t *testing.T) {
+	t.Parallel()
+	for kind := range actionNames {
+		for _, verb := range []string{"create", "change", "delete"} {
+			action := objectAction(kind, verb)
+			require.True(t, action.IsDeclared(), "undeclared action %s", action.Name())
+		}
+	}
+	for verb := range actionTexts {
+		action := cloudAction(&fsmpb.ActOnCloud{Action: verb})
+		require.True(t, action.IsDeclared(), "undeclared action %s", action.Name())
+	}
+}
+
 func commandBodies() protoreflect.FieldDescriptors {
 	return (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 }
@@ -178,6 +193,9 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 		require.Equal(t, v.Meta().GetAppliedTerm(), r.Term)
 		require.Equal(t, c.GetCaller().GetName(), r.Caller[audit.CallerName])
 		require.NotEmpty(t, r.Action)
+		if res.Refusal == nil && c.GetRecordAct() == nil {
+			require.True(t, auditaction.Named(r.Action).IsDeclared(), "undeclared action %s", r.Action)
+		}
 	}
 	changed := before.substance != after.substance
 	switch {

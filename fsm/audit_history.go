@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // KeyRecords is what the audit log says about one key.
@@ -74,19 +75,21 @@ func (s *keySearch) visit(a *fsmpb.Audit) bool {
 	if wasRefused(a) {
 		return namesKey
 	}
-	switch a.GetAction() {
-	case audit.ActionGrant, audit.ActionFree, audit.ActionDrop, audit.ActionImportHistory, audit.ActionConfirmChain:
+	action := actionOf(a)
+	if action.Class() == auditaction.KeyList {
 		return s.visitList(a)
-	case audit.ActionRestore, "restore.confirm":
+	}
+	switch action {
+	case auditaction.RestoreFinish, auditaction.RestoreConfirm:
 		return true
-	case "keys.generate", "keys.offer":
+	case auditaction.KeysGenerate, auditaction.KeysOffer:
 		return !s.key.GetImported() && audit.CoversIndex(a.GetDetail(), s.key.GetIndex())
-	case "signing.pause", "signing.resume":
+	case auditaction.SigningPause, auditaction.SigningResume:
 		return namesKey || s.isCoveredBy(ParseTarget(a.GetObject()))
-	case audit.ActionPlanStake:
+	case auditaction.StakePlan:
 		plan, _ := audit.ParseStakePlan(a.GetDetail())
 		return namesKey || bytes.Equal(plan.Target, s.key.GetPubkey())
-	case audit.ActionMove:
+	case auditaction.KeyMove:
 		if move, ok := audit.ParseMove(a.GetDetail()); ok && namesKey {
 			s.pool = move.From
 		}
@@ -102,13 +105,13 @@ func (s *keySearch) visitList(a *fsmpb.Audit) bool {
 	if !list.Has(s.key.GetOrdinal()) {
 		return false
 	}
-	switch a.GetAction() {
-	case audit.ActionGrant:
+	switch actionOf(a) {
+	case auditaction.AllocationGrant:
 		s.holder = recordedPod{}
-	case audit.ActionFree, audit.ActionDrop:
+	case auditaction.AllocationFree, auditaction.AllocationDrop:
 		h, _ := audit.ParseHolder(detail)
 		s.holder = recordedPod{name: a.GetObject(), uid: h.UID}
-		if a.GetAction() == audit.ActionDrop && !h.Remote {
+		if actionOf(a) == auditaction.AllocationDrop && !h.Remote {
 			s.addEndOfHolder(a)
 		}
 	}
@@ -118,10 +121,10 @@ func (s *keySearch) visitList(a *fsmpb.Audit) bool {
 // visitUnlisted handles a record from before [recordsListKeys]. The holder certainly had the key after its last grant, but
 // perhaps not before.
 func (s *keySearch) visitUnlisted(a *fsmpb.Audit) bool {
-	if a.GetAction() != audit.ActionImportHistory && s.Unlisted == nil {
+	if actionOf(a) != auditaction.KeyHistory && s.Unlisted == nil {
 		s.Unlisted = a
 	}
-	if a.GetAction() != audit.ActionGrant || !s.holder.owns(a) {
+	if actionOf(a) != auditaction.AllocationGrant || !s.holder.owns(a) {
 		return false
 	}
 	s.holder = recordedPod{}
@@ -134,10 +137,10 @@ func (s *keySearch) addEndOfHolder(drop *fsmpb.Audit) {
 		if !s.holder.owns(a) {
 			continue
 		}
-		switch a.GetAction() {
-		case "allocation.rest", "allocation.proof", "allocation.wake":
+		switch action := actionOf(a); {
+		case action.Class() == auditaction.Quarantine:
 			s.Records = append(s.Records, a)
-		case audit.ActionFree:
+		case action == auditaction.AllocationFree:
 			return
 		}
 	}
@@ -164,13 +167,13 @@ func (s *keySearch) beginAtArrival() {
 		return
 	}
 	arrival := s.Records[at]
-	switch arrival.GetAction() {
-	case "keys.generate":
+	switch action := actionOf(arrival); {
+	case action == auditaction.KeysGenerate:
 		s.Records = s.Records[at:]
 		if s.Unlisted.GetSeq() < arrival.GetSeq() {
 			s.Unlisted = nil
 		}
-	case "key.import", "key.adopt", "key.register", "keys.offer":
+	case action.Class() == auditaction.Arrival:
 		isWiderPause := func(a *fsmpb.Audit) bool { return isPause(a) && !strings.Contains(a.GetObject(), s.name) }
 		s.Records = slices.Concat(slices.DeleteFunc(s.Records[:at], isWiderPause), s.Records[at:])
 	}

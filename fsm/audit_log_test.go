@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Versions of the log share an array: no later entry, committed or not, may change what a view shows.
@@ -19,7 +20,7 @@ func TestViewsKeepTheirAuditRecords(t *testing.T) {
 		w.cmd = &fsmpb.Command{Version: CommandVersion}
 		w.meta.AuditKept = 20
 		for range i % 4 {
-			w.record("test", "object", "")
+			w.record(auditaction.Named("test"), "object", "")
 		}
 		if i%3 > 0 {
 			w.commit()

@@ -28,8 +28,8 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 	}
 	about := subjectOf(w.cmd)
 	a := &fsmpb.Audit{
-		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action, Object: truncate(about.object),
-		Outcome: audit.Refused(string(refusal.Code)),
+		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action.Name(),
+		Object: truncate(about.object), Outcome: audit.Refused(string(refusal.Code)),
 	}
 	if w.isRepeatedRefusal(a) || !w.mayRecordRefusal() {
 		w.meta.AuditLeftOut++

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // maxActions is how many past actions a cloud keeps.
@@ -18,6 +19,11 @@ var actionTexts = map[fsmpb.ActOnCloud_Action]string{
 	fsmpb.ActOnCloud_ACTION_TERMINATE:   "terminate",
 	fsmpb.ActOnCloud_ACTION_ROTATE_KEY:  "rotate-key",
 	fsmpb.ActOnCloud_ACTION_STOP:        "stop",
+}
+
+// cloudAction returns the audit action of the command. A test checks that each one is declared.
+func cloudAction(c *fsmpb.ActOnCloud) auditaction.Action {
+	return auditaction.Named("cloud." + actionTexts[c.GetAction()])
 }
 
 // statesForAction lists the states in which each action is possible.
@@ -135,7 +141,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.dropRowsKeptForRemarks(c)
 	w.putObject(next)
 	w.updateCloudState(a.GetProject(), a.GetCloud())
-	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
+	w.record(cloudAction(a), objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if keeps {
 		w.keepNamespace(c)
@@ -209,7 +215,7 @@ func (w cloudTxn) updateCloudState(project, name string) {
 	next, c := copyCloud(o)
 	w.setCloudState(c, state)
 	w.putObject(next)
-	w.record("cloud.state", objectPath(o), stateText(c))
+	w.record(auditaction.CloudState, objectPath(o), stateText(c))
 }
 
 // cloudState derives a logical cloud's overall state from its [fsmpb.Certificate] rows, which track the cloud's progress in

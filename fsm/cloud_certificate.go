@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const (
@@ -51,7 +52,8 @@ func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 		return Result{Refusal: refuseCloudRequestCountInvalid(n, maxObserve)}
 	}
 	w.storeKey(o, c.GetGeneration(), c.GetKey())
-	w.record("cloud.key", objectPath(o), fmt.Sprintf("generation %d, %s", c.GetGeneration(), c.GetKey().GetCommonName()))
+	w.record(auditaction.CloudKey, objectPath(o),
+		fmt.Sprintf("generation %d, %s", c.GetGeneration(), c.GetKey().GetCommonName()))
 	for _, r := range c.GetRequests() {
 		w.recordRequest(r)
 	}
@@ -110,7 +112,7 @@ func (w cloudTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	row.RequestUid = ""
 	w.setWaitReason(row, "", "")
 	mustInsert(w.txn, tableCertificates, row)
-	w.record("certificate.request", certificatePath(row),
+	w.record(auditaction.CertificateRequest, certificatePath(row),
 		fmt.Sprintf("generation %d, round %d: %s", row.GetGeneration(), row.GetRound(), row.GetRequestName()))
 	return true
 }
@@ -153,7 +155,7 @@ func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	if len(PlannedSettings(cloud).GetUsers()) > 1 {
 		detail = "user " + cloud.GetUser() + ", " + detail
 	}
-	w.record("kubeconfig.disclose", objectPath(o), detail)
+	w.record(auditaction.KubeconfigDisclose, objectPath(o), detail)
 	return Result{}
 }
 
@@ -223,7 +225,7 @@ func (w cloudTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	switch {
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_REMOVED:
 		if !row.GetRemoved() {
-			w.record("cloud.remove", certificatePath(row), fmt.Sprintf("generation %d", row.GetGeneration()))
+			w.record(auditaction.CloudRemove, certificatePath(row), fmt.Sprintf("generation %d", row.GetGeneration()))
 		}
 		row.Removed = true
 		if w.follows(removalsKeepRemarks) {
@@ -246,7 +248,8 @@ func (w cloudTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	}
 	if o.GetRevision() > row.GetApplied() {
 		row.Applied = o.GetRevision()
-		w.record("cloud.apply", certificatePath(row), fmt.Sprintf("generation %d, revision %d", row.GetGeneration(), o.GetRevision()))
+		w.record(auditaction.CloudApply, certificatePath(row),
+			fmt.Sprintf("generation %d, revision %d", row.GetGeneration(), o.GetRevision()))
 	}
 	return nil
 }
@@ -276,25 +279,25 @@ func (w cloudTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	switch o.GetKind() {
 	case fsmpb.CertificateObservation_KIND_REQUESTED:
 		if uid == "" {
-			w.record("certificate.requested", certificatePath(row), detail)
+			w.record(auditaction.CertificateRequested, certificatePath(row), detail)
 		}
 	case fsmpb.CertificateObservation_KIND_APPROVED:
 		if row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 			row.State = fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
-			w.record("certificate.approve", certificatePath(row), detail)
+			w.record(auditaction.CertificateApprove, certificatePath(row), detail)
 		}
 	case fsmpb.CertificateObservation_KIND_ISSUED:
 		return w.observeIssued(row, o, detail)
 	case fsmpb.CertificateObservation_KIND_DENIED:
 		row.State = fsmpb.CertificateState_CERTIFICATE_STATE_DENIED
-		w.record("certificate.denied", certificatePath(row), truncate(detail+": "+o.GetDetail()))
+		w.record(auditaction.CertificateDenied, certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	case fsmpb.CertificateObservation_KIND_FAILED:
 		row.State = fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
-		w.record("certificate.failed", certificatePath(row), truncate(detail+": "+o.GetDetail()))
+		w.record(auditaction.CertificateFailed, certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	case fsmpb.CertificateObservation_KIND_LOST:
 		row.State = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
 		row.RequestUid = ""
-		w.record("certificate.lost", certificatePath(row), truncate(detail+": "+o.GetDetail()))
+		w.record(auditaction.CertificateLost, certificatePath(row), truncate(detail+": "+o.GetDetail()))
 	default:
 		return refuseObservationKindUnknown(o.GetKind())
 	}
@@ -314,7 +317,8 @@ func (w cloudTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObse
 	row.NotBeforeWallMs = from
 	row.NotAfterWallMs = to
 	row.RenewWallMs = max(from+(to-from)/3*2, o.GetRenewWallMs())
-	w.record("certificate.issue", certificatePath(row), fmt.Sprintf("%s, serial number %s, until %s", detail, row.GetSerial(), audit.Time(to)))
+	w.record(auditaction.CertificateIssue, certificatePath(row),
+		fmt.Sprintf("%s, serial number %s, until %s", detail, row.GetSerial(), audit.Time(to)))
 	return nil
 }
 
@@ -326,7 +330,7 @@ func (w cloudTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 	row.RejectedSerial = row.GetSerial()
 	row.RejectedWallMs = w.cmd.GetWallMs()
 	forgetCertificate(row, certificateWanted)
-	w.record("certificate.rejected", certificatePath(row), "serial number "+row.GetRejectedSerial())
+	w.record(auditaction.CertificateRejected, certificatePath(row), "serial number "+row.GetRejectedSerial())
 	next, c := copyCloud(w.cloud(row.GetProject(), row.GetCloud()))
 	if c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATED {
 		w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)

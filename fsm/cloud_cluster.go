@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while logical clouds are applied
@@ -27,7 +28,7 @@ func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	next := proto.CloneOf(o)
 	next.GetCluster().Uid = c.GetUid()
 	w.putObject(next)
-	w.record("cluster.identify", objectPath(o), c.GetUid())
+	w.record(auditaction.ClusterIdentify, objectPath(o), c.GetUid())
 	return Result{}
 }
 
@@ -70,12 +71,12 @@ func (w cloudTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 		}
 		if was == nil || was.GetCode() != k.GetHealth().GetCode() {
 			k.Health.SinceWallMs = w.cmd.GetWallMs()
-			w.record("cluster.state", objectPath(o), cmp.Or(k.GetHealth().GetCode(), "ready"))
+			w.record(auditaction.ClusterState, objectPath(o), cmp.Or(k.GetHealth().GetCode(), "ready"))
 		}
 	}
 	if text := UserCredentialText(c.GetUserCredential()); text != "" && c.GetUserCredential() != k.GetUserCredential() {
 		k.UserCredential = c.GetUserCredential()
-		w.record("cluster.check", objectPath(o), text)
+		w.record(auditaction.ClusterCheck, objectPath(o), text)
 	}
 	w.putObject(next)
 	return Result{}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // An identity ties a user of a logical cloud to a person who signs in. That person's access must end with her account, so the
@@ -140,7 +141,8 @@ func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 	slices.Sort(users)
 	for _, user := range slices.Compact(users) {
 		if id := wantedIdentity(now.GetCloud(), user); !proto.Equal(id, wantedIdentity(old.GetCloud(), user)) {
-			w.record("cloud.identity", objectPath(now), truncate("user "+user+": "+cmp.Or(IdentityText(id), "none")))
+			w.record(auditaction.CloudIdentity, objectPath(now),
+				truncate("user "+user+": "+cmp.Or(IdentityText(id), "none")))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // maxKeptNamespaces is the length at which a Kubernetes cluster's list of kept namespaces is shortened.
@@ -28,7 +29,7 @@ func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 		}
 		cluster.KeptNamespaces[c.GetNamespace()] = w.meta.GetGeneration()
 		w.putObject(next)
-		w.record("cloud.keep-namespace", certificatePath(row), c.GetNamespace())
+		w.record(auditaction.CloudKeepNamespace, certificatePath(row), c.GetNamespace())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MovedClouds is the result of an IdentifyCluster command that moved logical clouds. It names them as PROJECT/CLOUD.
@@ -26,7 +27,7 @@ func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
 	cluster.Health = nil
 	cluster.KeptUnknownUpTo = w.meta.GetGeneration()
 	w.putObject(next)
-	w.record("cluster.move", objectPath(o), o.GetCluster().GetUid()+" to "+c.GetUid())
+	w.record(auditaction.ClusterMove, objectPath(o), o.GetCluster().GetUid()+" to "+c.GetUid())
 	for _, old := range rows {
 		row := proto.CloneOf(old)
 		forgetCertificate(row, certificateWanted)

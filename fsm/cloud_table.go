@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Logical clouds are stored in two tables. The objects table stores what operators configure. The certificates table tracks
@@ -213,6 +214,12 @@ var kindTexts = map[byte]string{
 	kindUserKey: "user key", kindClusterLabel: "cluster label", kindClusterKeyValues: "cluster key-values", kindController: "controller",
 }
 
+// objectAction returns the audit action that creates, changes or deletes an object of this kind.
+// A test checks that each one is declared.
+func objectAction(kind byte, verb string) auditaction.Action {
+	return auditaction.Named(actionNames[kind] + "." + verb)
+}
+
 // actionNames maps each kind of object to the name that audit actions use for it, such as "cloud" in "cloud.create".
 var actionNames = map[byte]string{
 	kindProject: "project", kindProvider: "provider", kindCluster: "cluster", kindCloud: "cloud",
@@ -248,7 +255,7 @@ func (w cloudTxn) recordObject(o *fsmpb.Object, done string) {
 	case *fsmpb.Object_Permission:
 		detail = permissionText(k.Permission) + listText("names", k.Permission.GetResourceNames()) + subjectsText(k.Permission)
 	}
-	w.record(actionNames[kind]+"."+done, objectPath(o), detail)
+	w.record(objectAction(kind, done), objectPath(o), detail)
 }
 
 func cloudText(c *fsmpb.LogicalCloud) string {

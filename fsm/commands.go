@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // These values say whether a command may run while a restore is unconfirmed. A command must wait if it could repeat an
@@ -29,20 +29,26 @@ var commands = commandTable(
 	row(clusterTxn.raiseFeatureLevel, baseLevel, duringRestore, nil),
 	row(clusterTxn.checkpoint, RestoreLevel, duringRestore, nil),
 	row(clusterTxn.recordAct, RestoreLevel, duringRestore, nil),
-	row(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject { return subject{"network.set", ""} }),
+	row(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject {
+		return subject{auditaction.NetworkSet, ""}
+	}),
 	row(clusterTxn.observeGenesis, GenesisLevel, duringRestore, nil),
 
 	// Encryption and access
 	row(sealTxn.installKeyring, baseLevel, duringRestore, nil),
 	row(sealTxn.updateKeyring, baseLevel, duringRestore, nil),
 	row(sealTxn.reseal, baseLevel, duringRestore, nil),
-	row(sealTxn.installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
-	row(tokenTxn.createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
-		return subject{"token.create", tokenID(c.GetToken())}
+	row(sealTxn.installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject {
+		return subject{auditaction.SeedInstall, SecretSeed}
 	}),
-	row(tokenTxn.revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
+	row(tokenTxn.createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
+		return subject{auditaction.TokenCreate, tokenID(c.GetToken())}
+	}),
+	row(tokenTxn.revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject {
+		return subject{auditaction.TokenRevoke, c.GetId()}
+	}),
 	row(tokenTxn.extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
-		return subject{"token.extend", truncateList(c.GetIds())}
+		return subject{auditaction.TokenExtend, truncateList(c.GetIds())}
 	}),
 	row(tokenTxn.setSuspension, RevocationLevel, duringRestore, suspensionSubject),
 
@@ -50,22 +56,22 @@ var commands = commandTable(
 	row(restoreTxn.stageRestore, RestoreLevel, duringRestore, nil),
 	row(restoreTxn.abandonRestore, RestoreLevel, duringRestore, nil),
 	row(restoreTxn.finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) subject {
-		return subject{"restore.finish", c.GetClusterId()}
+		return subject{auditaction.RestoreFinish, c.GetClusterId()}
 	}),
 	row(restoreTxn.settleAccount, RestoreLevel, duringRestore, nil),
 	row(restoreTxn.allowReplacements, GateLevel, duringRestore, nil),
 	row(restoreTxn.confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
-		return subject{"restore.confirm", ""}
+		return subject{auditaction.RestoreConfirm, ""}
 	}),
 	row(restoreTxn.confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject {
-		return subject{"token.confirm", c.GetId()}
+		return subject{auditaction.TokenConfirm, c.GetId()}
 	}),
 
 	// Allocations
 	row(keyTxn.allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
 	row(signingTxn.allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
 	row(keyTxn.release, baseLevel, duringRestore, func(c *fsmpb.Release) subject {
-		return subject{"allocation.release", c.GetNamespace() + "/" + c.GetPod()}
+		return subject{auditaction.AllocationRelease, c.GetNamespace() + "/" + c.GetPod()}
 	}),
 	row(keyTxn.observePods, baseLevel, duringRestore, nil),
 	row(keyTxn.renewLease, baseLevel, afterRestore, nil),
@@ -75,41 +81,55 @@ var commands = commandTable(
 	row(keyTxn.setSpareKeys, baseLevel, duringRestore, nil),
 	row(keyTxn.adoptKeys, baseLevel, duringRestore, nil),
 	row(keyTxn.adoptMoreKeys, ExportLevel, duringRestore, nil),
-	row(keyTxn.importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
+	row(keyTxn.importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject {
+		return subject{auditaction.KeyImport, ""}
+	}),
 	row(keyTxn.observeImports, ExportLevel, duringRestore, nil),
-	row(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
-	row(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
+	row(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit](auditaction.KeyWaiveDeposit)),
+	row(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
 	row(keyTxn.observeValidators, baseLevel, duringRestore, nil),
-	row(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
-	row(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
+	row(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
+	row(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
 
 	// Pools
-	row(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
-	row(poolTxn.deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
-	row(poolTxn.moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
-	row(poolTxn.offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject { return subject{"keys.offer", c.GetPool()} }),
-	row(poolTxn.registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject { return subject{"key.register", ""} }),
+	row(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject {
+		return subject{auditaction.PoolPut, c.GetName()}
+	}),
+	row(poolTxn.deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject {
+		return subject{auditaction.PoolDelete, c.GetName()}
+	}),
+	row(poolTxn.moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys](auditaction.KeyMove)),
+	row(poolTxn.offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject {
+		return subject{auditaction.KeysOffer, c.GetPool()}
+	}),
+	row(poolTxn.registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject {
+		return subject{auditaction.KeyRegister, ""}
+	}),
 	row(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
-	row(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit]("key.sign-deposit")),
+	row(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
 	row(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
-		return subject{"pool.pod", podName(c.GetPod().GetPod())}
+		return subject{auditaction.PoolPod, podName(c.GetPod().GetPod())}
 	}),
 
 	// The remote signer
 	row(signingTxn.decideSignatures, SignerLevel, afterRestore, nil),
 	row(signingTxn.importHistory, SignerLevel, duringRestore, nil),
 	row(signingTxn.confirmChain, GenesisLevel, afterRestore, func(*fsmpb.ConfirmChain) subject {
-		return subject{audit.ActionConfirmChain, ""}
+		return subject{auditaction.KeyConfirmChain, ""}
 	}),
-	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
-	row(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
+	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject {
+		return subject{auditaction.SigningPause, ""}
+	}),
+	row(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject {
+		return subject{auditaction.SigningResume, ""}
+	}),
 	row(keyTxn.observeActivity, PoolLevel, afterRestore, nil),
 
 	// Deposits and stakes
 	row(depositTxn.openAccount, baseLevel, duringRestore, nil),
 	row(depositTxn.stopAccount, baseLevel, duringRestore, nil),
 	row(depositTxn.resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
-		return subject{"deposits.resume", hexName(c.GetAccount())}
+		return subject{auditaction.DepositsResume, hexName(c.GetAccount())}
 	}),
 	row(depositTxn.advanceNonce, baseLevel, duringRestore, nil),
 	row(depositTxn.seeFinal, baseLevel, duringRestore, nil),
@@ -120,7 +140,7 @@ var commands = commandTable(
 	row(keyTxn.allowExits, SafeguardLevel, afterRestore, exitsSubject),
 	row(keyTxn.dropRejectedExit, RevocationLevel, duringRestore, nil),
 	row(depositTxn.planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
-		return subject{"stake.plan", hexName(c.GetOperation().GetPubkey())}
+		return subject{auditaction.StakePlan, hexName(c.GetOperation().GetPubkey())}
 	}),
 	row(depositTxn.signStakeChange, ExportLevel, duringRestore, nil),
 	row(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
@@ -136,7 +156,7 @@ var commands = commandTable(
 		return objectSubject(c.GetObject(), "delete")
 	}),
 	row(cloudTxn.actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) subject {
-		return subject{"cloud." + actionTexts[c.GetAction()], c.GetProject() + "/" + c.GetCloud()}
+		return subject{cloudAction(c), c.GetProject() + "/" + c.GetCloud()}
 	}),
 	row(cloudTxn.installCloudKey, baseLevel, afterRestore, nil),
 	row(cloudTxn.requestCertificates, baseLevel, afterRestore, nil),
@@ -144,7 +164,7 @@ var commands = commandTable(
 	row(cloudTxn.identifyCluster, baseLevel, duringRestore, nil),
 	row(cloudTxn.observeCluster, ExportLevel, duringRestore, nil),
 	row(cloudTxn.discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
-		return subject{"kubeconfig.disclose", c.GetProject() + "/" + c.GetCloud()}
+		return subject{auditaction.KubeconfigDisclose, c.GetProject() + "/" + c.GetCloud()}
 	}),
 )
 
@@ -161,7 +181,10 @@ type commandRow struct {
 
 // subject is the action and the object of an audit record. Existing values must never change, because they enter a hash that
 // must be the same on all members, whichever version they run.
-type subject struct{ action, object string }
+type subject struct {
+	action auditaction.Action
+	object string
+}
 
 func row[W subjectTxn, T proto.Message](handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
 	r := commandRow{
@@ -196,24 +219,24 @@ func commandOf(c *fsmpb.Command) (body proto.Message, name string, row commandRo
 func subjectOf(c *fsmpb.Command) subject {
 	body, name, row := commandOf(c)
 	if row.subject == nil {
-		return subject{action: name}
+		return subject{action: auditaction.Named(name)}
 	}
 	return row.subject(body)
 }
 
 func requestSubject[T interface{ GetPod() *fsmpb.Pod }](c T) subject {
-	return subject{"allocation.request", podName(c.GetPod())}
+	return subject{auditaction.AllocationRequest, podName(c.GetPod())}
 }
 
-func keySubject[T interface{ GetPubkey() []byte }](action string) func(T) subject {
+func keySubject[T interface{ GetPubkey() []byte }](action auditaction.Action) func(T) subject {
 	return func(c T) subject { return subject{action, hexName(c.GetPubkey())} }
 }
 
-func keysSubject[T interface{ GetPubkeys() [][]byte }](action string) func(T) subject {
+func keysSubject[T interface{ GetPubkeys() [][]byte }](action auditaction.Action) func(T) subject {
 	return func(c T) subject { return subject{action, hexNames(c.GetPubkeys())} }
 }
 
 func objectSubject(o *fsmpb.Object, verb string) subject {
 	kind, _ := objectNames(o)
-	return subject{actionNames[kind] + "." + verb, objectPath(o)}
+	return subject{objectAction(kind, verb), objectPath(o)}
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // PubkeyLength is the length in bytes of a compressed BLS12-381 public key.
@@ -38,7 +39,8 @@ func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	}
 	for _, pubkey := range c.GetPubkeys() {
 		if w.key(pubkey) != nil {
-			w.record("key.skip", hexName(pubkey), fmt.Sprintf("imported; it is index %d of the seed", w.meta.GetNextIndex()))
+			w.record(auditaction.KeySkip, hexName(pubkey),
+				fmt.Sprintf("imported; it is index %d of the seed", w.meta.GetNextIndex()))
 			w.meta.NextIndex++
 			continue
 		}
@@ -49,7 +51,7 @@ func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 		w.meta.NextIndex++
 	}
 	if n := len(c.GetPubkeys()); n > 0 {
-		w.recordIfAudited("keys.generate", SecretSeed, "%s from index %d", plural(n, "key"), c.GetFirstIndex())
+		w.recordIfAudited(auditaction.KeysGenerate, SecretSeed, "%s from index %d", plural(n, "key"), c.GetFirstIndex())
 	}
 	w.keys().assignKeys()
 	return Result{}
@@ -126,7 +128,7 @@ func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 			ChainId: a.GetChainId(), GenesisHash: a.GetGenesisHash(), Address: a.GetAddress(),
 			FirstNonce: a.GetNextNonce(), NextNonce: a.GetNextNonce(), Unsettled: isRestoreOpen(w.meta),
 		})
-		w.record("account.open", hexName(a.GetAddress()), "")
+		w.record(auditaction.AccountOpen, hexName(a.GetAddress()), "")
 	}
 	return Result{}
 }
@@ -175,7 +177,7 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		d.Attempts = []*fsmpb.Attempt{s.GetAttempt()}
 		d.SignedAtMs = w.meta.GetClusterTimeMs()
 		w.putDeposit(d)
-		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
+		w.record(auditaction.DepositSign, hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
 	// Assign keys again, because a spare key may just have had its deposit signed. A pod that waits for a key with an unsigned
@@ -231,7 +233,7 @@ func (w depositTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d = copyDeposit(d)
 	d.Attempts = append(d.GetAttempts(), a)
 	w.putDeposit(d)
-	w.record("deposit.replace", hexName(d.GetPubkey()), hexName(a.GetTxHash()))
+	w.record(auditaction.DepositReplace, hexName(d.GetPubkey()), hexName(a.GetTxHash()))
 	return Result{}
 }
 

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // stopAccount stops deposits from a funding account because another party is sending transactions from it. The command reports
@@ -56,7 +57,7 @@ func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	}
 	a.Stop = nil
 	mustInsert(w.txn, tableAccounts, a)
-	w.record("deposits.resume", hexName(a.GetAddress()), stop.GetReason())
+	w.record(auditaction.DepositsResume, hexName(a.GetAddress()), stop.GetReason())
 	return Result{}
 }
 
@@ -80,7 +81,8 @@ func (w depositTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	a = proto.CloneOf(a)
 	a.GivenUp = append(a.GetGivenUp(), &fsmpb.NonceRange{First: c.GetFrom(), Last: c.GetTo() - 1})
 	w.moveNonce(a, c.GetTo())
-	w.record("account.advance", hexName(a.GetAddress()), fmt.Sprintf("nonces %d to %d were used by somebody else", c.GetFrom(), c.GetTo()-1))
+	w.record(auditaction.AccountAdvance, hexName(a.GetAddress()),
+		fmt.Sprintf("nonces %d to %d were used by somebody else", c.GetFrom(), c.GetTo()-1))
 	return Result{}
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that refer to unknown
@@ -33,19 +34,19 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 		w.keys().markPoolChanged(PoolID(w.key(d.GetPubkey())))
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_FINAL:
-			w.record("deposit.final", hexName(d.GetPubkey()), hexName(d.GetTxHash()))
+			w.record(auditaction.DepositFinal, hexName(d.GetPubkey()), hexName(d.GetTxHash()))
 			if k := w.key(d.GetPubkey()); k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 				freed = append(freed, copyKey(k))
 			}
 		case fsmpb.Observation_KIND_LOST:
-			w.record("deposit.lost", hexName(d.GetPubkey()), truncate(o.GetReason()))
+			w.record(auditaction.DepositLost, hexName(d.GetPubkey()), truncate(o.GetReason()))
 			w.stopAfterLoss(d, o)
 			anyLost = true
 			if k := w.key(d.GetPubkey()); k.GetRestored() {
 				w.keys().retire(retired, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
 			}
 		case fsmpb.Observation_KIND_UNMINED:
-			w.record("deposit.unmined", hexName(d.GetPubkey()), truncate(o.GetReason()))
+			w.record(auditaction.DepositUnmined, hexName(d.GetPubkey()), truncate(o.GetReason()))
 		case fsmpb.Observation_KIND_SENT:
 			sent = append(sent, hexName(d.GetPubkey()))
 		case fsmpb.Observation_KIND_MINED:
@@ -53,8 +54,8 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 		case fsmpb.Observation_KIND_UNSPECIFIED, fsmpb.Observation_KIND_FOREIGN:
 		}
 	}
-	w.recordSeen("deposits.sent", sent)
-	w.recordSeen("deposits.mined", mined)
+	w.recordSeen(auditaction.DepositsSent, sent)
+	w.recordSeen(auditaction.DepositsMined, mined)
 	w.keys().dropRetired(retired)
 	if anyLost {
 		w.retireCanceledDeposits()
@@ -72,7 +73,7 @@ func (w depositTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 
 // recordSeen writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
 // because there may be hundreds at a time.
-func (w depositTxn) recordSeen(action string, pubkeys []string) {
+func (w depositTxn) recordSeen(action auditaction.Action, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an idempotency key: at most one
@@ -53,7 +54,7 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		s.Earlier = c.GetEarlier()
 	}
 	detail := audit.StakePlan{ID: s.GetId(), Kind: op.GetKind().String(), AmountGwei: op.GetAmountGwei(), Target: op.GetTarget()}
-	w.putStakeChange(s, audit.ActionPlanStake, detail.String())
+	w.putStakeChange(s, auditaction.StakePlan, detail.String())
 	return Result{Value: s}
 }
 
@@ -101,7 +102,7 @@ func (w depositTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.State = fsmpb.StakeChange_STATE_PENDING
 	s.Attempts = append(s.GetAttempts(), a)
-	w.putStakeChange(s, "stake.sign", s.GetId()+": "+hexName(a.GetTxHash()))
+	w.putStakeChange(s, auditaction.StakeSign, s.GetId()+": "+hexName(a.GetTxHash()))
 	return Result{}
 }
 
@@ -143,7 +144,7 @@ func (w depositTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	}
 	dropSignedBytes(s.GetAttempts())
 	detail := audit.StakeResult{ID: s.GetId(), State: s.GetState().String(), TxHash: s.GetTxHash(), Reason: s.GetReason()}
-	w.putStakeChange(s, audit.ActionFinishStake, detail.String())
+	w.putStakeChange(s, auditaction.StakeFinish, detail.String())
 	if s.GetState() == fsmpb.StakeChange_STATE_UNKNOWN {
 		w.recordStop(w.account(s.GetChainId(), s.GetAccount()), s.GetReason(), s.GetAttempts()[0].GetNonce()+1)
 	}
@@ -160,12 +161,12 @@ func (w depositTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChan
 	detail := s.GetId() + ": " + s.GetReason()
 	switch s.GetVerdict() {
 	case fsmpb.Verdict_VERDICT_ACCEPTED:
-		w.putStakeChange(s, "stake.accepted", detail)
+		w.putStakeChange(s, auditaction.StakeAccepted, detail)
 	case fsmpb.Verdict_VERDICT_IGNORED:
 		s.State = fsmpb.StakeChange_STATE_FAILED
-		w.putStakeChange(s, "stake.ignored", detail)
+		w.putStakeChange(s, auditaction.StakeIgnored, detail)
 	case fsmpb.Verdict_VERDICT_UNKNOWN:
-		w.putStakeChange(s, "stake.unverified", detail)
+		w.putStakeChange(s, auditaction.StakeUnverified, detail)
 	default:
 		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
@@ -217,7 +218,7 @@ func (w depositTxn) stakeChange(id string) *fsmpb.StakeChange {
 	return first[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
 }
 
-func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
+func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action auditaction.Action, detail string) {
 	mustInsert(w.txn, tableStakeChanges, s)
 	w.record(action, hexName(s.GetOperation().GetPubkey()), detail)
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // StopKind says why deposits from an account are stopped, and so what an operator must check before resuming them.
@@ -88,7 +89,7 @@ func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
 	}
 	if !proto.Equal(a.GetStop(), old) {
 		mustInsert(w.txn, tableAccounts, a)
-		w.record("account.stop", hexName(a.GetAddress()), further)
+		w.record(auditaction.AccountStop, hexName(a.GetAddress()), further)
 	}
 }
 

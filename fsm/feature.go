@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // A feature level stands for a set of commands and the rules for applying them. The cluster raises its level once the
@@ -76,7 +77,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	w.resetRunningHash()
 	w.supply.due = true
 	w.signing().markPausedKeys()
-	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
+	w.record(auditaction.FeatureLevelRaise, strconv.FormatUint(uint64(b.GetLevel()), 10), "")
 	if holdsBegin && isRestoreOpen(w.meta) {
 		w.restores().holdAfterUpgrade()
 	}

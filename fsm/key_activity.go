@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that its validator is inactive. This
@@ -83,7 +84,7 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 		switch k := current(f); {
 		case k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED:
 			w.setCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
-			w.record("key.active", hexName(k.GetPubkey()), detail)
+			w.record(auditaction.KeyActive, hexName(k.GetPubkey()), detail)
 		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
 			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
 		}
@@ -91,7 +92,8 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	for _, f := range c.GetQuiet() {
 		if k := current(f); k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED {
 			w.setCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
-			w.record("key.inactive", hexName(k.GetPubkey()), fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
+			w.record(auditaction.KeyInactive, hexName(k.GetPubkey()),
+				fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
 		}
 	}
 	w.endQuarantinesWithoutPod()

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const (
@@ -45,7 +46,7 @@ func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	w.meta.SeedSearch = s
 	w.meta.NextIndex = max(w.meta.GetNextIndex(), s.GetFound())
 	if s.GetDone() {
-		w.record("seed.search", SecretSeed,
+		w.record(auditaction.SeedSearch, SecretSeed,
 			fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
 				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1)) //nolint:gosec // checkSearch bounds it
 	}
@@ -202,7 +203,8 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 		k.Origin = unplaced << termsBits
 	}
 	w.putKey(k)
-	w.record("key.adopt", hexName(k.GetPubkey()), fmt.Sprintf("index %d of the seed was paid for in transaction %s, block %d",
+	w.record(auditaction.KeyAdopt, hexName(k.GetPubkey()), fmt.Sprintf(
+		"index %d of the seed was paid for in transaction %s, block %d",
 		k.GetIndex(), hexName(f.GetStake().GetTxHash()), f.GetStake().GetBlockNumber()))
 	w.restores().explainNonce(f, d)
 	w.restores().blockAdopted(k)
@@ -218,7 +220,7 @@ func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) 
 	k = copyKey(k)
 	k.Adopted = f.GetStake()
 	w.putKey(k)
-	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(f.GetStake().GetTxHash()))
+	w.record(auditaction.KeyDepositFound, hexName(k.GetPubkey()), hexName(f.GetStake().GetTxHash()))
 }
 
 // wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the cluster's own that a restore

@@ -5,6 +5,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower limit of their own.
@@ -74,7 +75,8 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
 	if answer.Withheld == nil {
-		w.record("key.disclose", podName(p), plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
+		w.record(auditaction.KeyDisclose, podName(p),
+			plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
 	}
 	return Result{Value: answer}
 }
@@ -106,7 +108,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	r.Pool = c.pool
 	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
-		w.record("allocation.request", podName(p), asked)
+		w.record(auditaction.AllocationRequest, podName(p), asked)
 		w.grantFreeKeys(r)
 		w.assignKeys()
 		return
@@ -114,7 +116,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	mustInsert(w.txn, tableRequests, r)
 	w.markPoolChanged(c.pool)
 	w.trim(r)
-	w.record("allocation.request", podName(p), asked)
+	w.record(auditaction.AllocationRequest, podName(p), asked)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
 }
@@ -156,7 +158,7 @@ func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
 	granted := a.GetKeys()[size(a.GetKeys())-r.GetWant():]
-	w.recordKeys(audit.ActionGrant, podName(r.GetPod()), granted, w.holderText(a))
+	w.recordKeys(auditaction.AllocationGrant, podName(r.GetPod()), granted, w.holderText(a))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
@@ -197,7 +199,7 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 		}
 	}
 	mustInsert(w.txn, tableRequests, r)
-	w.record("allocation.request", podName(p),
+	w.record(auditaction.AllocationRequest, podName(p),
 		plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
 	if held.GetProof() != nil && w.successorTakesAll(held) {
 		w.endQuarantine(held)
@@ -232,7 +234,7 @@ func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		w.putKey(k)
 	}
 	mustInsert(w.txn, tableAllocations, a)
-	w.record("allocation.wake", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	w.record(auditaction.AllocationWake, podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
 	return a
 }
 
@@ -260,7 +262,7 @@ func (w keyTxn) holderText(a *fsmpb.Allocation) string {
 }
 
 // recordRemoval records that some keys leave an allocation, which must still list them.
-func (w keyTxn) recordRemoval(action string, a *fsmpb.Allocation, removed map[string]bool) {
+func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, removed map[string]bool) {
 	var pubkeys [][]byte
 	for _, pubkey := range a.GetKeys() {
 		if removed[string(pubkey)] {

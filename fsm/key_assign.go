@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file decides which request gets which key, and when a deposit is planned. key_supply.go decides when it runs.
@@ -294,7 +295,8 @@ func (w keyTxn) deleteRequest(r *fsmpb.Request) {
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
-	w.record("allocation.withdraw", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
+	w.record(auditaction.AllocationWithdraw, podName(r.GetPod()),
+		plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 
 // free marks keys as available, and grants the requests that waited for them. While a restore is unconfirmed it quarantines

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // The daily limit of exits bounds the damage that a stolen or misused credential can do. A validator counts toward the limit
@@ -13,7 +14,7 @@ import (
 const MaxExits = 1000
 
 // ExitAction is the action in the audit record of a voluntary exit.
-const ExitAction = "key.exit"
+const ExitAction = auditaction.KeyExitName
 
 // ExitLimit means that a pool has reached its daily limit of exits.
 const ExitLimit Code = "exit-limit"
@@ -55,7 +56,7 @@ func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 		return Result{Refusal: refusal}
 	}
 	for _, exit := range c.GetExits() {
-		w.record(ExitAction, hexName(exit.GetPubkey()), exit.GetDetail())
+		w.record(auditaction.KeyExit, hexName(exit.GetPubkey()), exit.GetDetail())
 		if exit.GetSubmit() {
 			w.addSubmittedExit(exit)
 		}
@@ -71,7 +72,9 @@ func exitingKeys(c *fsmpb.AllowExits) [][]byte {
 	return pubkeys
 }
 
-func exitsSubject(c *fsmpb.AllowExits) subject { return subject{ExitAction, hexNames(exitingKeys(c))} }
+func exitsSubject(c *fsmpb.AllowExits) subject {
+	return subject{auditaction.KeyExit, hexNames(exitingKeys(c))}
+}
 
 // EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does a consolidation into
 // another validator.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every
@@ -19,7 +20,7 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	g := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
 		w.retireExported(g, w.key(pubkey), c.GetExportId())
-		w.record("key.export", hexName(pubkey), c.GetExportId())
+		w.record(auditaction.KeyExport, hexName(pubkey), c.GetExportId())
 	}
 	w.dropRetired(g)
 	w.assignKeys()
@@ -100,9 +101,10 @@ func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmp
 	w.putKey(k)
 	w.restores().endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
-	w.record("key.import", hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
+	w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	if PoolID(old) != PoolID(k) && w.follows(recordsListKeys) {
-		w.record(audit.ActionMove, hexName(k.GetPubkey()), audit.Move{From: w.view().PoolOf(old), To: w.view().PoolOf(k)}.String())
+		w.record(auditaction.KeyMove, hexName(k.GetPubkey()),
+			audit.Move{From: w.view().PoolOf(old), To: w.view().PoolOf(k)}.String())
 	}
 	return true
 }

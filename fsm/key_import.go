@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // maxSealedKey is the maximum length, in bytes, of an encrypted secret key. It leaves room for the 32 bytes of the key and
@@ -62,7 +63,7 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		})
 		w.restores().endCarriedPause(k.GetPubkey())
 		w.pools().addToPoolCount(pool.GetId(), 1)
-		w.record("key.import", hexName(k.GetPubkey()), "")
+		w.record(auditaction.KeyImport, hexName(k.GetPubkey()), "")
 	}
 	return Result{Value: fresh}
 }
@@ -139,7 +140,7 @@ func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	}
 	w.putKey(k)
 	w.signing().dropSourceBound(k.GetPubkey())
-	w.record("key.proof", hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
+	w.record(auditaction.KeyProof, hexName(k.GetPubkey()), k.GetProof().GetKind().String()+" by "+k.GetProof().GetBy())
 	w.endQuarantinesWithoutPod()
 	return Result{}
 }
@@ -159,7 +160,7 @@ func (w keyTxn) endQuarantinesWithoutPod() {
 		k.FreeAtMs = 0
 		k.ProofFence = k.GetFence()
 		k.Restored = false
-		w.record("key.free", hexName(k.GetPubkey()), "")
+		w.record(auditaction.KeyFree, hexName(k.GetPubkey()), "")
 		freed = append(freed, k)
 	}
 	if len(freed) > 0 {
@@ -207,12 +208,12 @@ func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
 func (w keyTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	for _, pubkey := range c.GetDeposited() {
 		if k := w.key(pubkey); lacksDeposit(k) {
-			w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED, "key.deposit-found")
+			w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED, auditaction.KeyDepositFound)
 		}
 	}
 	for _, pubkey := range c.GetMissing() {
 		if k := w.key(pubkey); k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING {
-			w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING, "key.deposit-missing")
+			w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING, auditaction.KeyDepositMissing)
 		}
 	}
 	w.endQuarantinesWithoutPod()
@@ -228,12 +229,12 @@ func (w keyTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	if k.GetFence() != c.GetFence() {
 		return Result{Refusal: refuseKeyFenceOutdated(c.GetFence(), hexName(c.GetPubkey()), k.GetFence())}
 	}
-	w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED, "key.waive-deposit")
+	w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED, auditaction.KeyWaiveDeposit)
 	w.endQuarantinesWithoutPod()
 	return Result{}
 }
 
-func (w keyTxn) setDepositCheck(old *fsmpb.Key, check fsmpb.DepositCheck, action string) {
+func (w keyTxn) setDepositCheck(old *fsmpb.Key, check fsmpb.DepositCheck, action auditaction.Action) {
 	k := copyKey(old)
 	k.DepositCheck = check
 	w.putKey(k)

@@ -3,8 +3,8 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // release takes a pod's keys back and quarantines them, so that no other pod gets them yet. Ending the quarantine takes a
@@ -108,7 +108,8 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 		a.Fence = w.nextFence()
 		a.SinceWallMs = w.cmd.GetWallMs()
-		w.record("allocation.rest", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(why.code))
+		w.record(auditaction.AllocationRest, podName(a.GetPod()),
+			plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(why.code))
 	}
 	if why.proof != nil && a.GetProof() == nil {
 		w.recordProof(a, why)
@@ -150,7 +151,8 @@ func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	for _, pubkey := range a.GetKeys() {
 		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
 	}
-	w.record("allocation.proof", podName(a.GetPod()), a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
+	w.record(auditaction.AllocationProof, podName(a.GetPod()),
+		a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
 // successorTakesAll reports whether a new pod with the same name may take over the allocation's keys without waiting for the
@@ -195,7 +197,7 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		keys[i] = k
 	}
-	w.recordKeys(audit.ActionFree, podName(a.GetPod()), a.GetKeys(), w.holderText(a))
+	w.recordKeys(auditaction.AllocationFree, podName(a.GetPod()), a.GetKeys(), w.holderText(a))
 	w.free(keys)
 	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the cluster.
 	if successor := w.allocation(a.GetPod()); successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {
@@ -251,7 +253,7 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	a.LeaseWaitMs = min(c.GetWaitMs(), maxWaitMS)
 	mustInsert(w.txn, tableAllocations, a)
 	if old.GetLeaseUntilMs() == 0 {
-		w.record("lease.begin", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+		w.record(auditaction.LeaseBegin, podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
 	}
 	return Result{Value: a.GetLeaseUntilMs()}
 }
@@ -373,7 +375,7 @@ func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes strin
 // updateHolder stores details about an allocation's pod, such as its Kubernetes node, without starting or ending a
 // quarantine. It reports whether anything changed.
 func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
-	action := "allocation.node"
+	action := auditaction.AllocationNode
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if o.GetKind() == fsmpb.PodObservation_KIND_GONE || held {
@@ -382,10 +384,10 @@ func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) 
 	}
 	switch {
 	case held && a.GetCode() != old.GetCode():
-		action = "allocation.holder"
+		action = auditaction.AllocationHolder
 		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + reasonSuffix(a.GetCode())
 	case o.GetKind() == fsmpb.PodObservation_KIND_GONE:
-		action = "allocation.rest"
+		action = auditaction.AllocationRest
 		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + reasonSuffix(o.GetCode())
 	}
 	if proto.Equal(a, old) {

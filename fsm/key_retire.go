@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // These are the reasons for which a key is retired.
@@ -178,7 +179,7 @@ func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	if h := was.GetHolder(); h != nil {
 		detail.Holder = &audit.Pod{Namespace: h.GetNamespace(), Name: h.GetName(), UID: h.GetUid()}
 	}
-	w.record(audit.ActionRetire, hexName(k.GetPubkey()), detail.String())
+	w.record(auditaction.KeyRetire, hexName(k.GetPubkey()), detail.String())
 }
 
 // dropRetired removes retired keys from the requests and allocations that list them.
@@ -190,7 +191,7 @@ func (w keyTxn) dropRetired(g *retirement) {
 	for _, p := range g.holders {
 		a := w.allocation(p)
 		if w.follows(recordsListKeys) {
-			w.recordRemoval(audit.ActionDrop, a, g.removed)
+			w.recordRemoval(auditaction.AllocationDrop, a, g.removed)
 		}
 		w.dropHeld(p, g.removed)
 		if a.GetProof() != nil && w.allocation(p) == nil {

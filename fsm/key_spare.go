@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxSpareKeys is the maximum number of spare keys.
@@ -42,7 +43,7 @@ func (w keyTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	}
 	s.SpareKeys = c.GetKeys()
 	mustInsert(w.txn, tableStatus, s)
-	w.record("spare-keys.set", "", plural(int(c.GetKeys()), "key"))
+	w.record(auditaction.SpareKeysSet, "", plural(int(c.GetKeys()), "key"))
 	w.planSpareKeys()
 	return Result{}
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // replaceStop is [depositTxn.recordStop] before the rule stopsKeepTheirReasons. It keeps only the reason with the highest nonce.
@@ -20,7 +21,7 @@ func (w depositTxn) replaceStop(a *fsmpb.Account, reason string, nonce uint64) {
 	a = proto.CloneOf(a)
 	a.Stop = &fsmpb.Stop{Reason: truncate(reason), Nonce: nonce, SinceWallMs: since}
 	mustInsert(w.txn, tableAccounts, a)
-	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
+	w.record(auditaction.AccountStop, hexName(a.GetAddress()), a.GetStop().GetReason())
 }
 
 // extendStop is [depositTxn.addStop] before that rule. It cuts off what does not fit into one audit record.

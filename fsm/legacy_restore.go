@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file decides the restores of clusters below [GateLevel]. Those levels are released, so it must not change.
@@ -123,5 +124,5 @@ func (w restoreTxn) resumeShared(k *fsmpb.Key) {
 	k.Proof = nil
 	k.ProofFence = k.GetFence()
 	k.Restored = false
-	w.record("key.free", hexName(k.GetPubkey()), "")
+	w.record(auditaction.KeyFree, hexName(k.GetPubkey()), "")
 }

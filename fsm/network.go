@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Deposits and signing histories mean something on one network only, so the network belongs to the data. It is known from results, and
@@ -102,7 +103,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	}
 	if !proto.Equal(was, n) {
 		w.meta.Network = n
-		w.record("network.set", w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
+		w.record(auditaction.NetworkSet, w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))
 	}
 	return Result{}
 }
@@ -111,7 +112,7 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 func (w clusterTxn) observeGenesis(c *fsmpb.ObserveGenesis) Result {
 	if was := w.meta.GetNetwork(); was.GetGenesisTime() == 0 && c.GetGenesisTime() != 0 {
 		w.meta.Network = withGenesisTime(was, c.GetGenesisTime())
-		w.record("network.observe", w.meta.GetClusterId(), DescribeNetwork(w.meta.GetNetwork()))
+		w.record(auditaction.NetworkObserve, w.meta.GetClusterId(), DescribeNetwork(w.meta.GetNetwork()))
 	}
 	return Result{}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const tableLastMoves = "last_moves"
@@ -87,7 +88,7 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 	var freed []*fsmpb.Key
 	for _, old := range keys {
 		detail := audit.Move{From: w.view().PoolOf(old), To: cmp.Or(pool.GetName(), DefaultPool)}
-		w.record(audit.ActionMove, hexName(old.GetPubkey()), detail.String())
+		w.record(auditaction.KeyMove, hexName(old.GetPubkey()), detail.String())
 		k := copyKey(w.key(old.GetPubkey()))
 		w.enterPool(k, pool.GetId(), w.poolsThatCount(k))
 		w.putKey(k)
@@ -234,7 +235,7 @@ func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []
 		}
 	}
 	w.keys().dropHeld(a.GetPod(), removed)
-	w.keys().recordRemoval(audit.ActionFree, a, removed)
+	w.keys().recordRemoval(auditaction.AllocationFree, a, removed)
 	return keys
 }
 
@@ -278,7 +279,8 @@ func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
 		mustInsert(w.txn, tableRequests, r)
 		w.keys().markPoolChanged(r.GetPool())
 		w.keys().trim(r)
-		w.record("allocation.request", podName(c.GetPod()), plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
+		w.record(auditaction.AllocationRequest, podName(c.GetPod()),
+			plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
 		w.keys().grantIfReady(w.request(c.GetPod()))
 		w.keys().assignKeys()
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const (
@@ -151,7 +152,8 @@ func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 			w.addOffered(pubkey, from+uint64(i), o.GetPool(), o.GetTerms())
 		}
 	}
-	w.record("keys.offer", pool.GetName(), fmt.Sprintf("%s from index %d, batch %s", plural(len(c.GetPubkeys()), "key"), from, c.GetId()))
+	w.record(auditaction.KeysOffer, pool.GetName(),
+		fmt.Sprintf("%s from index %d, batch %s", plural(len(c.GetPubkeys()), "key"), from, c.GetId()))
 	return Result{}
 }
 
@@ -222,7 +224,7 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		}
 		// termsID cannot fail here, because checkTermsLimit has made sure that there is room for one new ID per key.
 		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true)
-		w.record("key.register", hexName(f.GetPubkey()), pool.GetName())
+		w.record(auditaction.KeyRegister, hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
 			w.addOffered(f.GetPubkey(), f.GetIndex(), pool.GetId(), terms)
 			continue
@@ -239,7 +241,8 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		o := w.changeOffers()
 		o.Unknown = false
 		o.Confirmed = true
-		w.record("keys.registered", pool.GetName(), fmt.Sprintf("all deposit data is known; the next index is %d", nextOffer(w.meta)))
+		w.record(auditaction.KeysRegistered, pool.GetName(),
+			fmt.Sprintf("all deposit data is known; the next index is %d", nextOffer(w.meta)))
 	}
 	w.keys().endQuarantinesWithoutPod()
 	return Result{}
@@ -296,7 +299,7 @@ func (w poolTxn) adoptOffered(f *fsmpb.FoundKey) {
 // instead.
 func (w poolTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
-	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
+	w.record(auditaction.KeyDepositFound, hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
 	retired := k.GetRetiredReason() != ""
 	search := w.meta.GetSeedSearch()
 	newerThanSearch := search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()
@@ -362,7 +365,8 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 		k.Origin |= terms
 		w.putKey(k)
 	}
-	w.record("key.sign-deposit", hexName(k.GetPubkey()), fmt.Sprintf("%d gwei to 0x%x", c.GetAmountGwei(), c.GetCredentials()))
+	w.record(auditaction.KeySignDeposit, hexName(k.GetPubkey()),
+		fmt.Sprintf("%d gwei to 0x%x", c.GetAmountGwei(), c.GetCredentials()))
 	return Result{}
 }
 

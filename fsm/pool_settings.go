@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // putPool creates or changes a pool.
@@ -33,9 +34,9 @@ func (w poolTxn) putPool(c *fsmpb.PutPool) Result {
 	if s.GetNoKeystores() || old.GetSettings().GetNoKeystores() {
 		detail.Keystores = new(!s.GetNoKeystores())
 	}
-	w.record(audit.ActionPutPool, c.GetName(), truncate(detail.String()))
+	w.record(auditaction.PoolPut, c.GetName(), truncate(detail.String()))
 	if !proto.Equal(old.GetSettings().GetBidding(), s.GetBidding()) {
-		w.record("pool.builders", c.GetName(), truncate(biddingDetail(s.GetBidding())))
+		w.record(auditaction.PoolBuilders, c.GetName(), truncate(biddingDetail(s.GetBidding())))
 	}
 	if w.follows(unsignedDepositsFollowTheirPool) {
 		w.correctUnsignedDeposits(poolByName(w.txn, c.GetName()))
@@ -119,7 +120,7 @@ func (w poolTxn) deletePool(c *fsmpb.DeletePool) Result {
 		return Result{Refusal: refusePoolInUse(p.GetName(), keys, pods)}
 	}
 	w.markDeleted(p)
-	w.record("pool.delete", p.GetName(), "")
+	w.record(auditaction.PoolDelete, p.GetName(), "")
 	return Result{}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxPoolPods is the maximum number of pods in one shared pool.
@@ -107,7 +108,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
 		if old != nil {
 			mustDelete(w.txn, tablePoolPods, old)
-			w.record("pool.leave", podName(p), pool.GetName()+", UID "+p.GetUid())
+			w.record(auditaction.PoolLeave, podName(p), pool.GetName()+", UID "+p.GetUid())
 		}
 		return Result{}
 	case old == nil:
@@ -144,7 +145,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	if m.GetState() == fsmpb.PoolPod_STATE_READY && m.GetWork() == fsmpb.PoolPod_WORK_WORKING {
 		detail += " and attesting"
 	}
-	w.record("pool.pod", podName(p), detail)
+	w.record(auditaction.PoolPod, podName(p), detail)
 	return Result{}
 }
 

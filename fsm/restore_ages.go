@@ -3,12 +3,12 @@ package fsm
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // A restore replaces the running state, which is then called discarded, with a backup. Where they
@@ -94,18 +94,14 @@ const (
 // maxDroppedChoices bounds the record of a restore. One choice of [topicAny] replaces a longer list.
 const maxDroppedChoices = 1000
 
-// progressActions take nothing back. Every other action on a pool, a cloud or a token counts as a choice, and so does a new one.
-var progressActions = []string{
-	"pool.pod", "pool.leave", "token.confirm", "cluster.state", "cluster.check", "cluster.identify",
-	"cloud.state", "cloud.key", "cloud.rotate-key", "cloud.apply", "cloud.remove", "cloud.keep-namespace",
-}
-
+// topicOf counts every action on a pool, a cloud or a token as a choice, also an unknown one,
+// unless its class is [auditaction.Progress].
 func topicOf(a *fsmpb.Audit) (topic string, isChoice bool) {
 	refused := a.GetOutcome() != "" && a.GetOutcome() != audit.OutcomeDone
-	if refused || slices.Contains(progressActions, a.GetAction()) {
+	if refused || actionOf(a).Class() == auditaction.Progress {
 		return "", false
 	}
-	switch kind, _, _ := strings.Cut(a.GetAction(), "."); kind {
+	switch actionOf(a).Noun() {
 	case "pool":
 		return topicPool + a.GetObject(), true
 	case "cloud":
@@ -124,7 +120,7 @@ func topicOf(a *fsmpb.Audit) (topic string, isChoice bool) {
 // lastRestoreRecord returns nil if the audit log keeps none.
 func lastRestoreRecord(v *View) *fsmpb.Audit {
 	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
-		if a.GetAction() == audit.ActionRestore && a.GetOutcome() == audit.OutcomeDone {
+		if actionOf(a) == auditaction.RestoreFinish && a.GetOutcome() == audit.OutcomeDone {
 			return a
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // These codes say what is missing before a restore can be confirmed.
@@ -99,7 +100,7 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r.Open = false
 	r.ConfirmedWallMs = w.cmd.GetWallMs()
 	r.ConfirmedSecond = w.clusterSecond()
-	w.record("restore.confirm", w.meta.GetClusterId(),
+	w.record(auditaction.RestoreConfirm, w.meta.GetClusterId(),
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
 	waitMS := min(c.GetWaitMs(), maxWaitMS)
 	if !w.follows(restoresEndInABarrier) {
@@ -156,6 +157,6 @@ func (w restoreTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
 	t.Suspended = false
 	t.Revoked = false
 	mustInsert(w.txn, tableTokens, t)
-	w.record("token.confirm", t.GetId(), tokenText(t))
+	w.record(auditaction.TokenConfirm, t.GetId(), tokenText(t))
 	return Result{Value: t}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // The files restore_*.go replace the state with a backup, which has the format of a snapshot. This is done with commands in
@@ -248,7 +249,7 @@ func (w restoreTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 		BackupIndex: c.GetIndex(), BackupTime: audit.Time(c.GetMadeWallMs()), BackupHead: auditHead(w.txn, w.meta),
 		ReplacedCluster: old.meta.GetClusterId(), ReplacedIndex: w.index - 1, ReplacedHead: auditHead(old.txn, old.meta),
 	}
-	w.record(audit.ActionRestore, w.meta.GetClusterId(), detail.String())
+	w.record(auditaction.RestoreFinish, w.meta.GetClusterId(), detail.String())
 }
 
 // beginRestore records the restore, which is unconfirmed from now on.

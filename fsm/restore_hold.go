@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Confirming a restore resumes signing. Paying is a second decision, because a backup also brings back what the operator has
@@ -62,7 +63,7 @@ func (w restoreTxn) holdPayments(reason string) {
 	}
 	r := w.changeRestore()
 	r.HoldReasons = append(r.HoldReasons, reason)
-	w.record("restore.hold", w.meta.GetClusterId(), reason)
+	w.record(auditaction.RestoreHold, w.meta.GetClusterId(), reason)
 }
 
 // holdFor holds payments if there are any names. The format has one verb, for the first few of them.

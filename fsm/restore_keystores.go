@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod was proven to have stopped, or
@@ -37,7 +38,7 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 func (w restoreTxn) recordCarriedPods(backup *View) {
 	for _, p := range gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {
-			w.record("signing.pause", TargetName(p.GetTarget()), p.GetReason())
+			w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file keeps a restore from costing money: by a rehearsal that sends transactions of its own, by a funding account that
@@ -21,7 +22,7 @@ func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 	}
 	if r.GetOpen() && !r.GetReplacementsAllowed() {
 		w.changeRestore().ReplacementsAllowed = true
-		w.record("restore.allow-replacements", w.meta.GetClusterId(), fmt.Sprintf("restore %d", r.GetNumber()))
+		w.record(auditaction.RestoreAllowReplacements, w.meta.GetClusterId(), fmt.Sprintf("restore %d", r.GetNumber()))
 	}
 	return Result{}
 }
@@ -165,7 +166,7 @@ func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 		giveUp(a, from, c.GetNextNonce()-1)
 	}
 	w.deposits().moveNonce(a, c.GetNextNonce())
-	w.record("account.settle", hexName(a.GetAddress()),
+	w.record(auditaction.AccountSettle, hexName(a.GetAddress()),
 		fmt.Sprintf("the next nonce was %d and is %d, by block %d", from, c.GetNextNonce(), c.GetBlockNumber()))
 	return Result{}
 }

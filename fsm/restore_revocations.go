@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // A restore grants, redirects and deletes nothing that the operator had taken back, unless she chooses so.
@@ -188,7 +189,7 @@ func (w restoreTxn) keepFeeRecipients() {
 		p = proto.CloneOf(p)
 		p.Settings.FeeRecipient = kept
 		mustInsert(w.txn, tablePools, p)
-		w.record("pool.keep-fee-recipient", p.GetName(), hexName(kept))
+		w.record(auditaction.PoolKeepFeeRecipient, p.GetName(), hexName(kept))
 	}
 }
 
@@ -200,7 +201,7 @@ func (w restoreTxn) markRevokedTokens(old *entryTxn, order ages, later bool) {
 	}
 	recorded := make(map[string]bool)
 	for a := range old.view().Audit(0) {
-		if a.GetAction() == "token.revoke" {
+		if actionOf(a) == auditaction.TokenRevoke {
 			recorded[a.GetObject()] = true
 		}
 	}

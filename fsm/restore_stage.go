@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // These constants limit the upload of a backup.
@@ -38,7 +39,7 @@ func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	case c.GetSequence() == 0:
 		w.dropStaged()
 		s = &fsmpb.Staging{RestoreId: c.GetRestoreId()}
-		w.record("restore.stage", c.GetRestoreId(), "")
+		w.record(auditaction.RestoreStage, c.GetRestoreId(), "")
 	case c.GetRestoreId() != s.GetRestoreId():
 		return Result{Refusal: refuseBackupUploadLost(truncate(c.GetRestoreId()))}
 	case c.GetSequence() != s.GetParts():
@@ -63,7 +64,7 @@ func (w restoreTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 		return Result{}
 	}
 	w.dropStaged()
-	w.record("restore.abandon", s.GetRestoreId(), "")
+	w.record(auditaction.RestoreAbandon, s.GetRestoreId(), "")
 	return Result{}
 }
 

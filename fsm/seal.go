@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const (
@@ -148,12 +149,12 @@ func (w sealTxn) useDataKey(version uint32) {
 }
 
 // keyringChanges has the action of the audit record for each change of the keyring.
-var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
-	fsmpb.UpdateKeyring_CHANGE_ROTATE: "keyring.rotate",
-	fsmpb.UpdateKeyring_CHANGE_ADD:    "keyring.add",
-	fsmpb.UpdateKeyring_CHANGE_REMOVE: "keyring.remove",
-	fsmpb.UpdateKeyring_CHANGE_REWRAP: "keyring.rewrap",
-	fsmpb.UpdateKeyring_CHANGE_PRUNE:  "keyring.prune",
+var keyringChanges = map[fsmpb.UpdateKeyring_Change]auditaction.Action{
+	fsmpb.UpdateKeyring_CHANGE_ROTATE: auditaction.KeyringRotate,
+	fsmpb.UpdateKeyring_CHANGE_ADD:    auditaction.KeyringAdd,
+	fsmpb.UpdateKeyring_CHANGE_REMOVE: auditaction.KeyringRemove,
+	fsmpb.UpdateKeyring_CHANGE_REWRAP: auditaction.KeyringRewrap,
+	fsmpb.UpdateKeyring_CHANGE_PRUNE:  auditaction.KeyringPrune,
 }
 
 // updateKeyring replaces the keyring. The new keyring must be derived from the current one, and versions can only grow. A
@@ -163,10 +164,10 @@ func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 		return Result{Refusal: refusal}
 	}
 	s := w.meta.GetSeal()
-	action := keyringChanges[c.GetChange()]
+	action, known := keyringChanges[c.GetChange()]
 	oldest := w.oldestInUse()
 	switch {
-	case len(c.GetSealed()) == 0, len(c.GetSealed()) > maxKeyring, action == "":
+	case len(c.GetSealed()) == 0, len(c.GetSealed()) > maxKeyring, !known:
 		return Result{Refusal: refuseKeyringChangeInvalid(len(c.GetSealed()), c.GetChange())}
 	case w.secret(SecretKeyring) == nil:
 		return Result{Refusal: refuseKeyringMissing()}
@@ -233,7 +234,8 @@ func (w sealTxn) reseal(c *fsmpb.Reseal) Result {
 		}
 	}
 	if done > 0 {
-		w.record("keyring.reseal", SecretKeyring, fmt.Sprintf("%d under term %d", done, w.meta.GetSeal().GetCurrentVersion()))
+		w.record(auditaction.KeyringReseal, SecretKeyring,
+			fmt.Sprintf("%d under term %d", done, w.meta.GetSeal().GetCurrentVersion()))
 	}
 	return Result{Value: Resealed(done)}
 }
@@ -363,7 +365,7 @@ func (w sealTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	mustInsert(w.txn, tableSecrets, &fsmpb.Secret{Name: SecretKeyring, Sealed: c.GetSealed()})
 	w.useDataKey(firstVersion)
 	w.meta.Seal.OldestVersion = firstVersion
-	w.record("keyring.install", SecretKeyring, "")
+	w.record(auditaction.KeyringInstall, SecretKeyring, "")
 	return Result{}
 }
 
@@ -385,6 +387,6 @@ func (w sealTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	w.putSecret(&fsmpb.Secret{
 		Name: SecretSeed, Sealed: c.GetSealed(), Fingerprint: c.GetFingerprint(),
 	})
-	w.record("seed.install", SecretSeed, c.GetFingerprint())
+	w.record(auditaction.SeedInstall, SecretSeed, c.GetFingerprint())
 	return Result{}
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. So a jump of the leader's clock can
@@ -21,7 +22,7 @@ func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 	}
 	// Drop any unfinished upload of a backup, because it belonged to the previous session.
 	w.restores().dropStaged()
-	w.recordIfAudited("session.begin", b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
+	w.recordIfAudited(auditaction.SessionBegin, b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
 	return Result{Value: w.term}
 }
 
@@ -52,7 +53,7 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 		return Result{}
 	}
 	mustInsert(w.txn, tableMembers, m)
-	w.record("member.set", m.GetNodeId(), strings.TrimSpace(m.GetApiUrl()+" "+m.GetDepositSettings()))
+	w.record(auditaction.MemberSet, m.GetNodeId(), strings.TrimSpace(m.GetApiUrl()+" "+m.GetDepositSettings()))
 	return Result{}
 }
 
@@ -63,6 +64,6 @@ func (w clusterTxn) removeMember(c *fsmpb.RemoveMember) Result {
 		return Result{}
 	}
 	mustDelete(w.txn, tableMembers, m)
-	w.record("member.remove", id, "")
+	w.record(auditaction.MemberRemove, id, "")
 	return Result{}
 }

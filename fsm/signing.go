@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file decides whether the remote signer may sign a block or an attestation.
@@ -284,7 +285,7 @@ func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *R
 		return
 	}
 	w.append(&fsmpb.Audit{
-		Version: audit.Version, Term: w.term, Action: "key.sign", Object: hexName(pubkey),
+		Version: audit.Version, Term: w.term, Action: auditaction.KeySign.Name(), Object: hexName(pubkey),
 		Caller:  &fsmpb.Caller{Name: podName(p), Role: "pod", Credential: truncate(p.GetUid())},
 		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(refusal.Detail),
 	})

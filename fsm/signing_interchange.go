@@ -3,8 +3,8 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file exchanges signing histories with signers outside the cluster (EIP-3076).
@@ -32,7 +32,7 @@ func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 		changed = append(changed, h.GetPubkey())
 	}
 	if len(changed) > 0 {
-		w.recordKeys(audit.ActionImportHistory, "", changed, "")
+		w.recordKeys(auditaction.KeyHistory, "", changed, "")
 	}
 	return Result{}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const tablePauses = "pauses"
@@ -198,7 +199,7 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 		Target: t, Cause: cause, Reason: truncate(reason), By: truncate(w.cmd.GetCaller().GetName()), WallMs: w.cmd.GetWallMs(),
 	})
-	w.record("signing.pause", TargetName(t), reason)
+	w.record(auditaction.SigningPause, TargetName(t), reason)
 	w.markPausedKey(t)
 }
 
@@ -211,7 +212,7 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	}
 	if !proto.Equal(p, old) {
 		mustInsert(w.txn, tablePauses, p)
-		w.record("signing.pause", TargetName(p.GetTarget()), reason)
+		w.record(auditaction.SigningPause, TargetName(p.GetTarget()), reason)
 	}
 }
 
@@ -256,7 +257,7 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	mustInsert(w.txn, tablePauses, p)
 	w.markPausedKey(key)
 	if w.follows(recordsListKeys) {
-		w.record("signing.pause", TargetName(key), p.GetReason())
+		w.record(auditaction.SigningPause, TargetName(key), p.GetReason())
 	}
 }
 
@@ -276,7 +277,7 @@ func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeS
 	if k := w.view().PausedKey(p.GetTarget()); k != nil && !p.GetOutlastsBlock() {
 		w.keys().confirmStoppedElsewhere(copyKey(k), c)
 	}
-	w.record("signing.pause", TargetName(p.GetTarget()), p.GetReason())
+	w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
 }
 
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
@@ -352,7 +353,7 @@ func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence st
 		w.keys().confirmStoppedElsewhere(copyKey(k), c)
 	}
 	w.markPausedKey(p.GetTarget())
-	w.record("signing.resume", TargetName(p.GetTarget()), detail)
+	w.record(auditaction.SigningResume, TargetName(p.GetTarget()), detail)
 }
 
 func (c *checker) checkPauses() {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file handles the source epoch that a watermark assumes.
@@ -100,7 +101,7 @@ func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
 		pubkeys[i] = h.GetPubkey()
 	}
 	if len(pubkeys) > 0 {
-		w.recordKeys(audit.ActionConfirmChain, "", pubkeys, audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
+		w.recordKeys(auditaction.KeyConfirmChain, "", pubkeys, audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
 	}
 	return Result{Value: counts}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // These constants limit access tokens.
@@ -110,7 +111,7 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
-	w.record("token.create", t.GetId(), tokenText(t))
+	w.record(auditaction.TokenCreate, t.GetId(), tokenText(t))
 	return Result{Value: t}
 }
 
@@ -168,7 +169,7 @@ func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 			t.ExpiresWallMs = expires
 			t.ExtendedWallMs = w.cmd.GetWallMs()
 			mustInsert(w.txn, tableTokens, t)
-			w.record("token.extend", id, fmt.Sprintf("%s; was until %s", tokenText(t), audit.Time(old)))
+			w.record(auditaction.TokenExtend, id, fmt.Sprintf("%s; was until %s", tokenText(t), audit.Time(old)))
 		}
 		tokens[i] = t
 	}
@@ -187,7 +188,7 @@ func (w tokenTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 
 func (w tokenTxn) dropToken(t *fsmpb.Token) {
 	mustDelete(w.txn, tableTokens, t)
-	w.record("token.revoke", t.GetId(), tokenText(t))
+	w.record(auditaction.TokenRevoke, t.GetId(), tokenText(t))
 }
 
 // tokenText describes a token's rights in audit records.
@@ -322,7 +323,7 @@ func (w tokenTxn) bindToken(asked *fsmpb.Token) Result {
 		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
-	w.record("token.bind", t.GetId(), tokenText(t))
+	w.record(auditaction.TokenBind, t.GetId(), tokenText(t))
 	return Result{Value: t}
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // A suspension bars a person whom the OIDC provider still knows, or whose session has not ended yet. It is independent of the roles
@@ -66,7 +67,7 @@ func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 		mustDelete(w.txn, tableSuspensions, old)
 		w.meta.LiftedSuspensions++
 		w.markResumed(old)
-		w.record("person.resume", suspensionSubject(c).object, "")
+		w.record(auditaction.PersonResume, suspensionSubject(c).object, "")
 	case !c.GetLift() && old == nil:
 		return w.addSuspension(c)
 	case !c.GetLift():
@@ -84,14 +85,14 @@ func (w tokenTxn) addSuspension(c *fsmpb.SetSuspension) Result {
 		By: truncate(w.cmd.GetCaller().GetName()), SinceWallMs: w.cmd.GetWallMs(),
 	}
 	mustInsert(w.txn, tableSuspensions, s)
-	w.record("person.suspend", suspensionSubject(c).object, s.GetReason())
+	w.record(auditaction.PersonSuspend, suspensionSubject(c).object, s.GetReason())
 	return Result{Value: w.extendSuspension(s, c)}
 }
 
 func suspensionSubject(c *fsmpb.SetSuspension) subject {
-	action := "person.suspend"
+	action := auditaction.PersonSuspend
 	if c.GetLift() {
-		action = "person.resume"
+		action = auditaction.PersonResume
 	}
 	return subject{action, truncate(personText(c.GetEmail(), c.GetSubject()))}
 }

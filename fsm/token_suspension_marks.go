@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Marks answer two questions for each request of a person: has a suspension found her subject, and was one of hers lifted since
@@ -58,7 +59,7 @@ func (w tokenTxn) extendSuspension(s *fsmpb.Suspension, c *fsmpb.SetSuspension) 
 		isNew := namesOnePerson("", found) && !slices.Contains(s.GetSubjects(), found)
 		if isNew && len(s.GetSubjects()) < MaxFoundSubjects {
 			s = w.putWithSubjects(s, []string{found})
-			w.record("person.link", suspensionSubject(c).object, truncate(personText("", found)))
+			w.record(auditaction.PersonLink, suspensionSubject(c).object, truncate(personText("", found)))
 		}
 	}
 	return s

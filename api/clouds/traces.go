@@ -11,14 +11,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
 // addressMemory is how long an audit record ties an address to a subject. Addresses pass to other people.
 const addressMemory = 31 * 24 * time.Hour
-
-// disclosingActions are the audit actions whose caller got a secret.
-var disclosingActions = []string{"kubeconfig.disclose", "key.disclose", "key.export"}
 
 func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
 
@@ -59,7 +57,8 @@ func findTraces(v *fsm.View, p wire.Person, subjects []string) *traces {
 		}
 	}
 	for a := range v.Audit(0) {
-		if slices.Contains(disclosingActions, a.GetAction()) && t.isNamed(a.GetCaller().GetName()) {
+		gotSecret := auditaction.Named(a.GetAction()).Class() == auditaction.Disclosure
+		if gotSecret && t.isNamed(a.GetCaller().GetName()) {
 			t.addDownloads(wire.PersonDownloads{Caller: a.GetCaller().GetName(), Action: a.GetAction()})
 		}
 	}

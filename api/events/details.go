@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -20,16 +21,16 @@ func detailOf(a *fsmpb.Audit) string {
 	if refusalOf(a) != "" {
 		return refusaltext.Of(detail)
 	}
-	switch a.GetAction() {
-	case audit.ActionPutPool:
+	switch auditaction.Named(a.GetAction()) {
+	case auditaction.PoolPut:
 		if pool, ok := audit.ParsePool(detail); ok {
 			return poolSentences(pool)
 		}
-	case audit.ActionPlanStake:
+	case auditaction.StakePlan:
 		if plan, ok := audit.ParseStakePlan(detail); ok {
 			return planSentence(plan)
 		}
-	case audit.ActionFinishStake:
+	case auditaction.StakeFinish:
 		if result, ok := audit.ParseStakeResult(detail); ok {
 			return resultSentence(result)
 		}
@@ -51,7 +52,8 @@ var proofPhrases = map[string]string{
 // keys, which would show a caller with limits how many keys others have.
 func searchedDetail(a *fsmpb.Audit) string {
 	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
-	if a.GetAction() == "keys.generate" || a.GetAction() == "keys.offer" { // A validator has an index too.
+	action := auditaction.Named(a.GetAction())
+	if action == auditaction.KeysGenerate || action == auditaction.KeysOffer { // A validator has an index too.
 		return strings.Replace(detail, " from index ", " from seed index ", 1)
 	}
 	if !strings.HasSuffix(a.GetAction(), ".proof") {

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // audience says which callers see an event. A caller that is not limited to namespaces, projects or pools sees every event,
@@ -51,16 +52,16 @@ var topics = map[string]struct {
 }
 
 func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
-	switch a.GetAction() {
-	case "key.disclose", "pool.pod", "pool.leave":
+	action := auditaction.Named(a.GetAction())
+	switch action {
+	case auditaction.KeyDisclose, auditaction.PoolPod, auditaction.PoolLeave:
 		return wire.AreaKeys, ofPod
-	case audit.ActionDrop: // Callers with limits see no events of retired keys.
+	case auditaction.AllocationDrop: // Callers with limits see no events of retired keys.
 		return wire.AreaKeys, unlimited
-	case "keys.offer":
+	case auditaction.KeysOffer:
 		return wire.AreaKeys, ofPool
 	}
-	name, _, _ := strings.Cut(a.GetAction(), ".")
-	t := topics[name]
+	t := topics[action.Noun()]
 	return cmp.Or(t.area, wire.AreaCluster), t.audience
 }
 
@@ -96,6 +97,15 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 	_, who := topicOf(a)
 	mayBeOfOtherPool := who == ofPod && len(c.Pools) > 0
 	return who == ofKey || mayBeOfOtherPool || refusalOf(a) != ""
+}
+
+func titleOf(a *fsmpb.Audit) string {
+	action := auditaction.Named(a.GetAction())
+	// Only refused signatures are recorded, so their title already says so.
+	if refusalOf(a) != "" && action != auditaction.KeySign {
+		return "Request rejected"
+	}
+	return action.Title()
 }
 
 func refusalOf(a *fsmpb.Audit) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/schedule"
@@ -71,7 +72,9 @@ func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 		return nil
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.RecordAct{
-		Action: "backup.make", Object: m.FileID, Detail: fmt.Sprintf("the state of index %d, with %d keys", m.Index, m.Counts.Keys),
+		Action: auditaction.BackupMake.Name(),
+		Object: m.FileID,
+		Detail: fmt.Sprintf("the state of index %d, with %d keys", m.Index, m.Counts.Keys),
 	})); err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
 		return err
 	}

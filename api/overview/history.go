@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const (
@@ -33,14 +34,16 @@ func (h *history) read(view *fsm.View, now time.Time) {
 	}
 	for a := range view.Audit(h.next) {
 		h.next = a.GetSeq() + 1
-		switch {
-		case a.GetOutcome() != audit.OutcomeDone:
-		case a.GetAction() == "session.begin":
+		if a.GetOutcome() != audit.OutcomeDone {
+			continue
+		}
+		switch auditaction.Named(a.GetAction()) {
+		case auditaction.SessionBegin:
 			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
-		case a.GetAction() == audit.ActionRetire:
+		case auditaction.KeyRetire:
 			h.events = append(h.events, retirementItems(view, a)...)
-		case a.GetAction() == "stake.ignored":
+		case auditaction.StakeIgnored:
 			h.events = append(h.events, ignoredItem(a))
 		}
 	}

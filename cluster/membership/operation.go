@@ -8,20 +8,24 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node"
 )
 
 const failedTimeout = 5 * time.Second
 
 // operation describes an operator's request for the audit record.
-type operation struct{ action, object, detail string }
+type operation struct {
+	action         auditaction.Action
+	object, detail string
+}
 
 // recordOperation adds an audit record before the operation starts. If the cluster's feature level is too low for such a
 // record, the operation proceeds and appears only in the node's log.
 func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op operation) error {
 	err := c.propose(ctx, by, op.command(""))
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
-		return fmt.Errorf("record %s: %w", op.action, err)
+		return fmt.Errorf("record %s: %w", op.action.Name(), err)
 	}
 	return nil
 }
@@ -37,12 +41,13 @@ func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op opera
 	}
 	op.detail += ": " + reason.Error()
 	if err := c.propose(ctx, by, op.command(code)); err != nil {
-		c.peers.log.Warn("cannot record failed operation", "action", op.action, "object", op.object, "reason", reason, "error", err)
+		c.peers.log.Warn("cannot record failed operation",
+			"action", op.action.Name(), "object", op.object, "reason", reason, "error", err)
 	}
 }
 
 func (op operation) command(failed string) *fsmpb.Command {
 	return fsmpb.NewCommand(&fsmpb.RecordAct{
-		Action: op.action, Object: op.object, Detail: op.detail, Failed: failed,
+		Action: op.action.Name(), Object: op.object, Detail: op.detail, Failed: failed,
 	})
 }

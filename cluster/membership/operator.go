@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -191,7 +192,7 @@ func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) err
 		if problem := known.promotionProblem(m, identity, err, c.peers.node.Status().CommitIndex); problem != "" {
 			return node.MembershipErrorf(node.NotCaughtUp, "%s %s; it is promoted automatically once it has caught up", id, problem)
 		}
-		op := operation{"member.promote", id, "votes at " + m.Address}
+		op := operation{auditaction.MemberPromote, id, "votes at " + m.Address}
 		if err := c.recordOperation(ctx, by, op); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -48,7 +49,7 @@ func (c *Cluster) transfer(ctx context.Context, by node.Requester, known *joinCo
 	if len(fit) == 0 {
 		return "", node.MembershipErrorf(node.CannotLead, "no other member can lead: %s", orNone(reasons))
 	}
-	op := operation{"leadership.transfer", c.peers.node.ID(), "to " + cmp.Or(to, "any eligible member")}
+	op := operation{auditaction.LeadershipTransfer, c.peers.node.ID(), "to " + cmp.Or(to, "any eligible member")}
 	if err := c.recordOperation(ctx, by, op); err != nil {
 		return "", err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // identityHistory says in which clusters people can have tokens. A cluster that has not confirmed a cloud's plan can still have an
@@ -20,12 +21,12 @@ func newIdentityHistory(view *fsm.View) identityHistory {
 	h := identityHistory{view: view, neverHad: make(map[string]bool)}
 	had := make(map[string]bool)
 	for a := range view.Audit(0) {
-		switch a.GetAction() {
-		case "cloud.create":
+		switch auditaction.Named(a.GetAction()) {
+		case auditaction.CloudCreate:
 			if a.GetOutcome() == audit.OutcomeDone {
 				h.neverHad[a.GetObject()] = !had[a.GetObject()]
 			}
-		case "cloud.identity":
+		case auditaction.CloudIdentity:
 			had[a.GetObject()] = true
 			delete(h.neverHad, a.GetObject())
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
@@ -71,21 +72,21 @@ func (h *history) read(view *fsm.View) {
 
 func (h *history) add(a *fsmpb.Audit, at time.Time) {
 	object := a.GetObject()
-	switch a.GetAction() {
-	case "signing.pause":
+	switch auditaction.Named(a.GetAction()) {
+	case auditaction.SigningPause:
 		if _, paused := h.began[object]; !paused {
 			h.began[object] = at
 		}
-	case "signing.resume":
+	case auditaction.SigningResume:
 		// If the audit log no longer has the start of this pause, the span starts at the zero time.
 		h.ended[object] = append(h.ended[object], Span{h.began[object], at})
 		delete(h.began, object)
-	case audit.ActionPutPool:
+	case auditaction.PoolPut:
 		pool, _ := audit.ParsePool(a.GetDetail())
 		h.setRecipient(object, recipient{at, hex.EncodeToString(pool.FeeRecipient)})
-	case "key.free":
+	case auditaction.KeyFree:
 		h.freed[keyNamed(object)] = at
-	case audit.ActionMove:
+	case auditaction.KeyMove:
 		moved, _ := audit.ParseMove(a.GetDetail())
 		key := keyNamed(object)
 		h.moves[key] = append(h.moves[key], move{at, moved.From})
