@@ -2,7 +2,7 @@ package auditaction
 
 import "github.com/keysteward/keysteward/fsm/audit"
 
-// The actions whose details have a parser in package audit take their names from there.
+// Where package audit exports the name of an action, the declaration uses that constant.
 
 // KeyExitName is the name of [KeyExit]. Package fsm exports it as a constant.
 const KeyExitName = "key.exit"
