@@ -69,7 +69,7 @@ func narrowEach[M any, P interface {
 // The following functions compare one part of a cloud's plan in the backup (a) with that part in the discarded state (b).
 
 func commonUser(a, b *fsmpb.CloudUser) *fsmpb.CloudUser {
-	if differIn(alike, a.GetIdentity().ProtoReflect(), b.GetIdentity().ProtoReflect()) {
+	if differIn(fsmpb.Side_SIDE_ALIKE, a.GetIdentity().ProtoReflect(), b.GetIdentity().ProtoReflect()) {
 		return nil
 	}
 	return a

@@ -137,20 +137,19 @@ func paysOtherwise(s, was *fsmpb.PoolSettings) bool {
 	return limitRaised || sizeRaised || sharingEnded || namespaceAdded || !proto.Equal(paymentSettings(s), paymentSettings(was))
 }
 
-// paymentSettings clears the limits, and the settings that are known not to affect a payment. So a new setting counts as one that does.
+// paymentSettings clears the limits, and the settings that cannot affect a payment. A setting that
+// declares no option (payment) in fsm.proto stays, so a new one counts as affecting payments.
 func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	s = proto.CloneOf(s)
-	s.MaxKeys = 0
-	s.SharedKeys = 0
-	s.Copies = 0
-	s.Namespaces = nil
-	s.FeeRecipient = nil
-	s.GasLimit = 0
-	s.Graffiti = ""
-	s.Bidding = nil
-	s.Groups = nil
-	s.PauseOnSlashing = false
-	s.NoKeystores = false
+	settings := s.ProtoReflect()
+	fields := settings.Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		declared := proto.GetExtension(field.Options(), fsmpb.E_Payment).(fsmpb.Payment)
+		if declared != fsmpb.Payment_PAYMENT_UNSPECIFIED {
+			settings.Clear(field)
+		}
+	}
 	return s
 }
 

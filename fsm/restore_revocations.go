@@ -16,7 +16,7 @@ import (
 // A restore grants, redirects and deletes nothing that the operator had taken back, unless she chooses so.
 //
 // It cannot simply keep the discarded state's settings, because it may be meant to undo an attacker's. So where the states
-// disagree, the safe side of each field is in force (restore_sides.go), and the row is marked as disputed. The mark keeps what the
+// disagree, the safe side of each field is in force ([fsmpb.Side]), and the row is marked as disputed. The mark keeps what the
 // operator needs in order to choose. It survives further restores, and ends when she applies the row again, in either version.
 // What the backup has since replaced is not disputed (restore_ages.go).
 
@@ -92,8 +92,8 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	if deleted {
 		p.Settings.Namespaces = nil
 	}
-	narrowed := differIn(common, saved.ProtoReflect(), p.GetSettings().ProtoReflect())
-	redirected := differIn(neither, saved.ProtoReflect(), chosen.ProtoReflect())
+	narrowed := differIn(fsmpb.Side_SIDE_COMMON, saved.ProtoReflect(), p.GetSettings().ProtoReflect())
+	redirected := differIn(fsmpb.Side_SIDE_NEITHER, saved.ProtoReflect(), chosen.ProtoReflect())
 	if deleted || narrowed || redirected || p.GetDisputed() != nil {
 		p.Disputed = &fsmpb.DisputedPool{Backup: original, Discarded: chosen, Deleted: deleted, Unordered: unordered}
 	}
@@ -124,9 +124,9 @@ func narrowSettings(saved, chosen *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 		switch f := safe.Descriptor().Fields().Get(i); {
 		case f.Name() == "namespaces":
 			s.Namespaces = matchedByBoth(s.GetNamespaces(), chosen.GetNamespaces())
-		case sideOf(f) == common:
+		case sideOf(f) == fsmpb.Side_SIDE_COMMON:
 			keepCommon(safe.Mutable(f).List(), other.Get(f).List())
-		case sideOf(f) == stricter && other.Has(f):
+		case sideOf(f) == fsmpb.Side_SIDE_STRICTER && other.Has(f):
 			safe.Set(f, other.Get(f))
 		}
 	}
@@ -226,7 +226,7 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 	end := was.GetExpiresWallMs()
 	outlives := end != 0 && (t.GetExpiresWallMs() == 0 || t.GetExpiresWallMs() > end)
 	createdAgain := t.GetCreatedWallMs() != was.GetCreatedWallMs()
-	return differIn(alike, t.ProtoReflect(), was.ProtoReflect()) || (later && createdAgain && outlives)
+	return differIn(fsmpb.Side_SIDE_ALIKE, t.ProtoReflect(), was.ProtoReflect()) || (later && createdAgain && outlives)
 }
 
 // mayHaveSeen reports whether this state continues the backup's history, or has replaced a state that may have.

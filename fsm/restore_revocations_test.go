@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -26,19 +25,17 @@ func TestEveryFieldThatAnOperatorSetsHasASafeSide(t *testing.T) {
 			return
 		}
 		seen[m.Name()] = true
-		declared := strings.Fields(strings.Join(slices.Collect(maps.Values(safeSides[m.Name()])), " "))
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
 			if !m.IsMapEntry() {
-				require.Contains(t, declared, string(f.Name()), "add %q to safeSides[%q] in restore_sides.go, under the side that says "+
-					"what a restore must do if an operator has changed it since the backup; the type side explains each", f.Name(), m.Name())
+				require.NotZero(t, declaredSide(f), "declare the option (side) of %s in fsm.proto: it says what a restore must do "+
+					"if an operator has changed the field since the backup; the enum Side explains each value", f.FullName())
 			}
 			// The side of a pool's setting holds for its whole value.
 			if f.Message() != nil && m.Name() != "PoolSettings" {
 				visit(f.Message())
 			}
 		}
-		require.True(t, m.IsMapEntry() || len(declared) == m.Fields().Len(), "safeSides[%q] names a field twice, or a former one", m.Name())
 	}
 	for _, root := range []proto.Message{&fsmpb.PoolSettings{}, &fsmpb.Object{}, &fsmpb.Token{}, &fsmpb.Secret{}} {
 		visit(root.ProtoReflect().Descriptor())
@@ -50,9 +47,56 @@ func TestSidesOfPoolSettingsCanBeExecuted(t *testing.T) {
 	fields := (&fsmpb.PoolSettings{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		fits := map[side]bool{neither: true, harmless: true, held: true, common: f.IsList(), stricter: f.Kind() == protoreflect.BoolKind}
+		fits := map[fsmpb.Side]bool{
+			fsmpb.Side_SIDE_NEITHER:  true,
+			fsmpb.Side_SIDE_HARMLESS: true,
+			fsmpb.Side_SIDE_HELD:     true,
+			fsmpb.Side_SIDE_COMMON:   f.IsList(),
+			fsmpb.Side_SIDE_STRICTER: f.Kind() == protoreflect.BoolKind,
+		}
 		require.True(t, fits[sideOf(f)], "narrowSettings cannot execute the side of %s", f.Name())
 	}
+}
+
+// Restores decide by these sides, also when a member replays its log.
+func TestReleasedFieldsKeepTheirSides(t *testing.T) {
+	t.Parallel()
+	for _, released := range []struct {
+		message proto.Message
+		side    fsmpb.Side
+		fields  string
+	}{
+		{&fsmpb.PoolSettings{}, fsmpb.Side_SIDE_NEITHER, "fee_recipient withdrawal_address bidding"},
+		{&fsmpb.PoolSettings{}, fsmpb.Side_SIDE_COMMON, "namespaces"},
+		{&fsmpb.PoolSettings{}, fsmpb.Side_SIDE_STRICTER, "no_keystores pause_on_slashing"},
+		{&fsmpb.PoolSettings{}, fsmpb.Side_SIDE_HELD, "external compounding amount_gwei max_keys copies shared_keys"},
+		{&fsmpb.PoolSettings{}, fsmpb.Side_SIDE_HARMLESS, "gas_limit graffiti groups"},
+		{&fsmpb.Token{}, fsmpb.Side_SIDE_ALIKE, "role namespaces projects pools cloud user pod max_keys"},
+		{&fsmpb.Token{}, fsmpb.Side_SIDE_STRICTER, "expires_wall_ms suspended revoked"},
+		{&fsmpb.Token{}, fsmpb.Side_SIDE_HARMLESS, "name"},
+		{&fsmpb.Token{}, fsmpb.Side_SIDE_DERIVED, "id sha256 created_wall_ms created_by extended_wall_ms"},
+		{&fsmpb.Identity{}, fsmpb.Side_SIDE_ALIKE, "email subject group"},
+		{&fsmpb.Identity{}, fsmpb.Side_SIDE_STRICTER, "suspended"},
+	} {
+		fields := released.message.ProtoReflect().Descriptor().Fields()
+		for name := range strings.FieldsSeq(released.fields) {
+			field := fields.ByName(protoreflect.Name(name))
+			require.Equal(t, released.side, sideOf(field), field.FullName())
+		}
+	}
+}
+
+func TestReleasedSettingsKeepTheirEffectOnPayments(t *testing.T) {
+	t.Parallel()
+	paying := &fsmpb.PoolSettings{External: true, WithdrawalAddress: []byte{1}, Compounding: true, AmountGwei: 1}
+	all := &fsmpb.PoolSettings{
+		Namespaces: []string{"a"}, MaxKeys: 1, Copies: 1, SharedKeys: 1,
+		FeeRecipient: []byte{1}, GasLimit: 1, Graffiti: "a", Bidding: &fsmpb.Bidding{},
+		Groups: []string{"a"}, PauseOnSlashing: true, NoKeystores: true,
+	}
+	proto.Merge(all, paying)
+	got := paymentSettings(all)
+	require.True(t, proto.Equal(paying, got), "expected only %v, got %v", paying, got)
 }
 
 func TestKeepCommon(t *testing.T) {

@@ -24,7 +24,7 @@ type restoreRule struct {
 
 // restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
 // restore forgets no longer forbids anything. Tests require a rule for every table and field, and compare each restore of the
-// model with the rules. [safeSides] goes into the fields that an operator sets.
+// model with the rules. The fields that an operator sets also declare their [fsmpb.Side].
 var restoreRules = map[string]restoreRule{
 	tableMeta: {madeSafe, map[fate]string{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block network seal next_signing_refusal " +

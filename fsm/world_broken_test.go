@@ -71,7 +71,7 @@ var brokenRules = map[string]brokenRule{
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.
 var secondGuards = map[string]brokenRule{
-	"bans carry over": {"restore_sides.go", `"no_keystores pause_on_slashing"`, `"pause_on_slashing"`},
+	"bans carry over": {"restore_sides.go", "if side == ", `if field.Name() == "no_keystores" || side == `},
 	// The invariant would end the history before the harm.
 	"a change ends the bound": {"signing_source.go", "if h.GetSourceBound() != nil && (", "if false && ("},
 }

@@ -25,6 +25,148 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Side says which value of a field is safe if the backup and the discarded state disagree.
+//
+// A restore reads the sides of PoolSettings, and SIDE_ALIKE of Token and Identity, so a new field
+// there needs only its option. The other sides describe what fsm/restore_revocations.go and
+// fsm/restore_clouds.go do.
+type Side int32
+
+const (
+	// A restore treats this like SIDE_NEITHER.
+	Side_SIDE_UNSPECIFIED Side = 0
+	// Neither value is safe. The field returns to the backup's value, and its row is disputed until
+	// an operator applies it again. Of disputed builders, pods get what fsm.BiddingOf returns.
+	Side_SIDE_NEITHER Side = 1
+	// The field grants, redirects and deletes nothing. It returns to the backup's value.
+	Side_SIDE_HARMLESS Side = 2
+	// The field decides about payments. It returns to the backup's value, and payments wait
+	// (fsm/restore_hold.go).
+	Side_SIDE_HELD Side = 3
+	// The list keeps the entries that both states have.
+	Side_SIDE_COMMON Side = 4
+	// The field keeps the value that allows less. For a flag, that is true.
+	Side_SIDE_STRICTER Side = 5
+	// The field keeps the later state's value, because no order says which of two values allows less.
+	Side_SIDE_RUNNING Side = 6
+	// Both values must agree. Otherwise the row grants nothing until an operator acts.
+	Side_SIDE_ALIKE Side = 7
+	// The field has an effect only through a cloud's plan, which declares its own sides.
+	Side_SIDE_IN_PLAN Side = 8
+	// No operator sets the field. It names its row, contains other messages with sides, or records
+	// progress.
+	Side_SIDE_DERIVED Side = 9
+)
+
+// Enum value maps for Side.
+var (
+	Side_name = map[int32]string{
+		0: "SIDE_UNSPECIFIED",
+		1: "SIDE_NEITHER",
+		2: "SIDE_HARMLESS",
+		3: "SIDE_HELD",
+		4: "SIDE_COMMON",
+		5: "SIDE_STRICTER",
+		6: "SIDE_RUNNING",
+		7: "SIDE_ALIKE",
+		8: "SIDE_IN_PLAN",
+		9: "SIDE_DERIVED",
+	}
+	Side_value = map[string]int32{
+		"SIDE_UNSPECIFIED": 0,
+		"SIDE_NEITHER":     1,
+		"SIDE_HARMLESS":    2,
+		"SIDE_HELD":        3,
+		"SIDE_COMMON":      4,
+		"SIDE_STRICTER":    5,
+		"SIDE_RUNNING":     6,
+		"SIDE_ALIKE":       7,
+		"SIDE_IN_PLAN":     8,
+		"SIDE_DERIVED":     9,
+	}
+)
+
+func (x Side) Enum() *Side {
+	p := new(Side)
+	*p = x
+	return p
+}
+
+func (x Side) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Side) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[0].Descriptor()
+}
+
+func (Side) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[0]
+}
+
+func (x Side) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Side.Descriptor instead.
+func (Side) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{0}
+}
+
+// Payment says whether a restore holds payments when it reverts a setting of a pool.
+type Payment int32
+
+const (
+	// The setting can affect a payment, so any difference counts.
+	Payment_PAYMENT_UNSPECIFIED Payment = 0
+	// The setting cannot affect a payment.
+	Payment_PAYMENT_NONE Payment = 1
+	// Only a value that allows more payments counts. paysOtherwise in fsm/restore_hold.go must
+	// compare the two values.
+	Payment_PAYMENT_LIMIT Payment = 2
+)
+
+// Enum value maps for Payment.
+var (
+	Payment_name = map[int32]string{
+		0: "PAYMENT_UNSPECIFIED",
+		1: "PAYMENT_NONE",
+		2: "PAYMENT_LIMIT",
+	}
+	Payment_value = map[string]int32{
+		"PAYMENT_UNSPECIFIED": 0,
+		"PAYMENT_NONE":        1,
+		"PAYMENT_LIMIT":       2,
+	}
+)
+
+func (x Payment) Enum() *Payment {
+	p := new(Payment)
+	*p = x
+	return p
+}
+
+func (x Payment) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Payment) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[1].Descriptor()
+}
+
+func (Payment) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[1]
+}
+
+func (x Payment) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Payment.Descriptor instead.
+func (Payment) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{1}
+}
+
 // KeyState is the state of a validator key. fsm/key_assign.go lists the states with their
 // transitions.
 type KeyState int32
@@ -80,11 +222,11 @@ func (x KeyState) String() string {
 }
 
 func (KeyState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[0].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[2].Descriptor()
 }
 
 func (KeyState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[0]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[2]
 }
 
 func (x KeyState) Number() protoreflect.EnumNumber {
@@ -93,7 +235,7 @@ func (x KeyState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyState.Descriptor instead.
 func (KeyState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
 }
 
 // DepositCheck is the state of the search for the deposit of an imported key.
@@ -135,11 +277,11 @@ func (x DepositCheck) String() string {
 }
 
 func (DepositCheck) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[1].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[3].Descriptor()
 }
 
 func (DepositCheck) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[1]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[3]
 }
 
 func (x DepositCheck) Number() protoreflect.EnumNumber {
@@ -148,7 +290,7 @@ func (x DepositCheck) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DepositCheck.Descriptor instead.
 func (DepositCheck) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
 }
 
 type AllocationState int32
@@ -184,11 +326,11 @@ func (x AllocationState) String() string {
 }
 
 func (AllocationState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[2].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
 }
 
 func (AllocationState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[2]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
 }
 
 func (x AllocationState) Number() protoreflect.EnumNumber {
@@ -197,7 +339,7 @@ func (x AllocationState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AllocationState.Descriptor instead.
 func (AllocationState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{2}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
 }
 
 type DepositState int32
@@ -242,11 +384,11 @@ func (x DepositState) String() string {
 }
 
 func (DepositState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[3].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
 }
 
 func (DepositState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[3]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
 }
 
 func (x DepositState) Number() protoreflect.EnumNumber {
@@ -255,7 +397,7 @@ func (x DepositState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DepositState.Descriptor instead.
 func (DepositState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{3}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
 }
 
 // Verdict is what the beacon chain did with the request of a finalized transaction.
@@ -300,11 +442,11 @@ func (x Verdict) String() string {
 }
 
 func (Verdict) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[4].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
 }
 
 func (Verdict) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[4]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
 }
 
 func (x Verdict) Number() protoreflect.EnumNumber {
@@ -313,7 +455,7 @@ func (x Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict.Descriptor instead.
 func (Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{4}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
 }
 
 // UserCredential is how users log in to a Kubernetes cluster.
@@ -351,11 +493,11 @@ func (x UserCredential) String() string {
 }
 
 func (UserCredential) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[5].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
 }
 
 func (UserCredential) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[5]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
 }
 
 func (x UserCredential) Number() protoreflect.EnumNumber {
@@ -364,7 +506,7 @@ func (x UserCredential) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UserCredential.Descriptor instead.
 func (UserCredential) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{5}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{7}
 }
 
 type CloudState int32
@@ -415,11 +557,11 @@ func (x CloudState) String() string {
 }
 
 func (CloudState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[6].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
 }
 
 func (CloudState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[6]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
 }
 
 func (x CloudState) Number() protoreflect.EnumNumber {
@@ -428,7 +570,7 @@ func (x CloudState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CloudState.Descriptor instead.
 func (CloudState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{6}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{8}
 }
 
 type CertificateState int32
@@ -482,11 +624,11 @@ func (x CertificateState) String() string {
 }
 
 func (CertificateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[7].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
 }
 
 func (CertificateState) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[7]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
 }
 
 func (x CertificateState) Number() protoreflect.EnumNumber {
@@ -495,7 +637,7 @@ func (x CertificateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateState.Descriptor instead.
 func (CertificateState) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{7}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{9}
 }
 
 type UpdateKeyring_Change int32
@@ -545,11 +687,11 @@ func (x UpdateKeyring_Change) String() string {
 }
 
 func (UpdateKeyring_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[8].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (UpdateKeyring_Change) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[8]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
 }
 
 func (x UpdateKeyring_Change) Number() protoreflect.EnumNumber {
@@ -601,11 +743,11 @@ func (x PodObservation_Kind) String() string {
 }
 
 func (PodObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
 }
 
 func (PodObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[9]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
 }
 
 func (x PodObservation_Kind) Number() protoreflect.EnumNumber {
@@ -664,11 +806,11 @@ func (x Observation_Kind) String() string {
 }
 
 func (Observation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
 }
 
 func (Observation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[10]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
 }
 
 func (x Observation_Kind) Number() protoreflect.EnumNumber {
@@ -719,11 +861,11 @@ func (x PauseTarget_Scope) String() string {
 }
 
 func (PauseTarget_Scope) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[11].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
 }
 
 func (PauseTarget_Scope) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[11]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
 }
 
 func (x PauseTarget_Scope) Number() protoreflect.EnumNumber {
@@ -773,11 +915,11 @@ func (x Pause_Cause) String() string {
 }
 
 func (Pause_Cause) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[12].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (Pause_Cause) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[12]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x Pause_Cause) Number() protoreflect.EnumNumber {
@@ -840,11 +982,11 @@ func (x Pause_Block) String() string {
 }
 
 func (Pause_Block) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
 }
 
 func (Pause_Block) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
 }
 
 func (x Pause_Block) Number() protoreflect.EnumNumber {
@@ -895,11 +1037,11 @@ func (x PoolPod_State) String() string {
 }
 
 func (PoolPod_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
 }
 
 func (PoolPod_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
 }
 
 func (x PoolPod_State) Number() protoreflect.EnumNumber {
@@ -947,11 +1089,11 @@ func (x PoolPod_Work) String() string {
 }
 
 func (PoolPod_Work) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
 }
 
 func (PoolPod_Work) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
 }
 
 func (x PoolPod_Work) Number() protoreflect.EnumNumber {
@@ -1014,11 +1156,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -1066,11 +1208,11 @@ func (x Proof_Check) String() string {
 }
 
 func (Proof_Check) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
 }
 
 func (Proof_Check) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
 }
 
 func (x Proof_Check) Number() protoreflect.EnumNumber {
@@ -1127,11 +1269,11 @@ func (x StakeChange_State) String() string {
 }
 
 func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
 }
 
 func (StakeChange_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
 }
 
 func (x StakeChange_State) Number() protoreflect.EnumNumber {
@@ -1185,11 +1327,11 @@ func (x StakeOperation_Kind) String() string {
 }
 
 func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
 }
 
 func (StakeOperation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
 }
 
 func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
@@ -1243,11 +1385,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[22].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[22]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -1326,11 +1468,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[23].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[23]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -10894,6 +11036,9 @@ func (x *KeyEncryptionKey) GetPublic() []byte {
 }
 
 // Secret is a ciphertext: the keyring ("keyring") or the seed ("seed").
+//
+// The state cannot read the keyring. So package seal declares the sides of its fields, and names
+// the removed keys in FinishRestore.
 type Secret struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -14282,6 +14427,9 @@ func (x *Rsync) GetSealed() []byte {
 
 // KubernetesCluster is a registered cluster to which logical clouds can be applied. Its kubeconfig
 // is encrypted. The fields that go into the kubeconfigs of users are not.
+//
+// A registration grants nothing by itself. After a restore, its UID shows whether a cloud would
+// return to a Kubernetes cluster that it has left.
 type KubernetesCluster struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Provider string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
@@ -17464,6 +17612,22 @@ var file_fsm_fsmpb_fsm_proto_extTypes = []protoimpl.ExtensionInfo{
 		Filename:      "fsm/fsmpb/fsm.proto",
 	},
 	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Side)(nil),
+		Field:         50001,
+		Name:          "keysteward.fsm.v1.side",
+		Tag:           "varint,50001,opt,name=side,enum=keysteward.fsm.v1.Side",
+		Filename:      "fsm/fsmpb/fsm.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Payment)(nil),
+		Field:         50002,
+		Name:          "keysteward.fsm.v1.payment",
+		Tag:           "varint,50002,opt,name=payment,enum=keysteward.fsm.v1.Payment",
+		Filename:      "fsm/fsmpb/fsm.proto",
+	},
+	{
 		ExtendedType:  (*descriptorpb.EnumValueOptions)(nil),
 		ExtensionType: (*uint32)(nil),
 		Field:         50000,
@@ -17481,6 +17645,17 @@ var (
 	//
 	// optional uint32 level = 50000;
 	E_Level = &file_fsm_fsmpb_fsm_proto_extTypes[0]
+	// What a restore does if an operator has changed this field since the backup. Every field of
+	// pool settings, objects, tokens and secrets must declare it. A released field never changes its
+	// side without a new feature level.
+	//
+	// optional keysteward.fsm.v1.Side side = 50001;
+	E_Side = &file_fsm_fsmpb_fsm_proto_extTypes[1]
+	// How a field of PoolSettings affects payments. A released field never changes it without a new
+	// feature level.
+	//
+	// optional keysteward.fsm.v1.Payment payment = 50002;
+	E_Payment = &file_fsm_fsmpb_fsm_proto_extTypes[2]
 )
 
 // Extension fields to descriptorpb.EnumValueOptions.
@@ -17488,7 +17663,7 @@ var (
 	// The same as level, for a value of an enum.
 	//
 	// optional uint32 value_level = 50000;
-	E_ValueLevel = &file_fsm_fsmpb_fsm_proto_extTypes[1]
+	E_ValueLevel = &file_fsm_fsmpb_fsm_proto_extTypes[3]
 )
 
 var File_fsm_fsmpb_fsm_proto protoreflect.FileDescriptor
@@ -18145,28 +18320,28 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0frequested_again\x18\x04 \x01(\bR\x0erequestedAgain\"O\n" +
 	"\x13ObservedCredentials\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12 \n" +
-	"\vcredentials\x18\x02 \x01(\fR\vcredentials\"\xa3\x04\n" +
-	"\fPoolSettings\x12\x1e\n" +
+	"\vcredentials\x18\x02 \x01(\fR\vcredentials\"\xa1\x05\n" +
+	"\fPoolSettings\x12(\n" +
 	"\n" +
-	"namespaces\x18\x01 \x03(\tR\n" +
-	"namespaces\x12\x1a\n" +
-	"\bexternal\x18\x02 \x01(\bR\bexternal\x12-\n" +
-	"\x12withdrawal_address\x18\x03 \x01(\fR\x11withdrawalAddress\x12 \n" +
-	"\vcompounding\x18\x04 \x01(\bR\vcompounding\x12\x1f\n" +
-	"\vamount_gwei\x18\x05 \x01(\x04R\n" +
-	"amountGwei\x12#\n" +
-	"\rfee_recipient\x18\x06 \x01(\fR\ffeeRecipient\x12\x1b\n" +
-	"\tgas_limit\x18\a \x01(\x04R\bgasLimit\x12\x19\n" +
-	"\bmax_keys\x18\b \x01(\rR\amaxKeys\x12\x16\n" +
-	"\x06copies\x18\t \x01(\rR\x06copies\x12\x1f\n" +
+	"namespaces\x18\x01 \x03(\tB\b\x88\xb5\x18\x04\x90\xb5\x18\x02R\n" +
+	"namespaces\x12 \n" +
+	"\bexternal\x18\x02 \x01(\bB\x04\x88\xb5\x18\x03R\bexternal\x123\n" +
+	"\x12withdrawal_address\x18\x03 \x01(\fB\x04\x88\xb5\x18\x01R\x11withdrawalAddress\x12&\n" +
+	"\vcompounding\x18\x04 \x01(\bB\x04\x88\xb5\x18\x03R\vcompounding\x12%\n" +
+	"\vamount_gwei\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x03R\n" +
+	"amountGwei\x12-\n" +
+	"\rfee_recipient\x18\x06 \x01(\fB\b\x88\xb5\x18\x01\x90\xb5\x18\x01R\ffeeRecipient\x12%\n" +
+	"\tgas_limit\x18\a \x01(\x04B\b\x88\xb5\x18\x02\x90\xb5\x18\x01R\bgasLimit\x12#\n" +
+	"\bmax_keys\x18\b \x01(\rB\b\x88\xb5\x18\x03\x90\xb5\x18\x02R\amaxKeys\x12 \n" +
+	"\x06copies\x18\t \x01(\rB\b\x88\xb5\x18\x03\x90\xb5\x18\x02R\x06copies\x12)\n" +
 	"\vshared_keys\x18\n" +
-	" \x01(\rR\n" +
-	"sharedKeys\x12*\n" +
-	"\x11pause_on_slashing\x18\v \x01(\bR\x0fpauseOnSlashing\x12'\n" +
-	"\fno_keystores\x18\f \x01(\bB\x04\x80\xb5\x18\x06R\vnoKeystores\x12\x1c\n" +
-	"\x06groups\x18\r \x03(\tB\x04\x80\xb5\x18\x06R\x06groups\x12 \n" +
-	"\bgraffiti\x18\x0e \x01(\tB\x04\x80\xb5\x18\x06R\bgraffiti\x12:\n" +
-	"\abidding\x18\x0f \x01(\v2\x1a.keysteward.fsm.v1.BiddingB\x04\x80\xb5\x18\tR\abidding\"\x98\x01\n" +
+	" \x01(\rB\b\x88\xb5\x18\x03\x90\xb5\x18\x02R\n" +
+	"sharedKeys\x124\n" +
+	"\x11pause_on_slashing\x18\v \x01(\bB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\x0fpauseOnSlashing\x12/\n" +
+	"\fno_keystores\x18\f \x01(\bB\f\x80\xb5\x18\x06\x88\xb5\x18\x05\x90\xb5\x18\x01R\vnoKeystores\x12$\n" +
+	"\x06groups\x18\r \x03(\tB\f\x80\xb5\x18\x06\x88\xb5\x18\x02\x90\xb5\x18\x01R\x06groups\x12(\n" +
+	"\bgraffiti\x18\x0e \x01(\tB\f\x80\xb5\x18\x06\x88\xb5\x18\x02\x90\xb5\x18\x01R\bgraffiti\x12B\n" +
+	"\abidding\x18\x0f \x01(\v2\x1a.keysteward.fsm.v1.BiddingB\f\x80\xb5\x18\t\x88\xb5\x18\x01\x90\xb5\x18\x01R\abidding\"\x98\x01\n" +
 	"\aBidding\x12<\n" +
 	"\bbuilders\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.BuilderB\x04\x80\xb5\x18\tR\bbuilders\x12&\n" +
 	"\fmin_bid_gwei\x18\x02 \x01(\x04B\x04\x80\xb5\x18\tR\n" +
@@ -18313,33 +18488,33 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x03(\v2#.keysteward.fsm.v1.KeyEncryptionKeyR\x04keys\":\n" +
 	"\x10KeyEncryptionKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06public\x18\x02 \x01(\fR\x06public\"V\n" +
-	"\x06Secret\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xdd\x03\n" +
-	"\x05Token\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04role\x18\x03 \x01(\tR\x04role\x12\x1e\n" +
+	"\x06public\x18\x02 \x01(\fR\x06public\"h\n" +
+	"\x06Secret\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x04name\x12\x1c\n" +
+	"\x06sealed\x18\x02 \x01(\fB\x04\x88\xb5\x18\x05R\x06sealed\x12&\n" +
+	"\vfingerprint\x18\x03 \x01(\tB\x04\x88\xb5\x18\tR\vfingerprint\"\xbf\x04\n" +
+	"\x05Token\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x02id\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\x04name\x12\x18\n" +
+	"\x04role\x18\x03 \x01(\tB\x04\x88\xb5\x18\aR\x04role\x12$\n" +
 	"\n" +
-	"namespaces\x18\x04 \x03(\tR\n" +
-	"namespaces\x12\x1a\n" +
-	"\bprojects\x18\x05 \x03(\tR\bprojects\x12\x16\n" +
-	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12&\n" +
-	"\x0fcreated_wall_ms\x18\a \x01(\x03R\rcreatedWallMs\x12&\n" +
-	"\x0fexpires_wall_ms\x18\b \x01(\x03R\rexpiresWallMs\x12\x1d\n" +
+	"namespaces\x18\x04 \x03(\tB\x04\x88\xb5\x18\aR\n" +
+	"namespaces\x12 \n" +
+	"\bprojects\x18\x05 \x03(\tB\x04\x88\xb5\x18\aR\bprojects\x12\x1c\n" +
+	"\x06sha256\x18\x06 \x01(\fB\x04\x88\xb5\x18\tR\x06sha256\x12,\n" +
+	"\x0fcreated_wall_ms\x18\a \x01(\x03B\x04\x88\xb5\x18\tR\rcreatedWallMs\x12,\n" +
+	"\x0fexpires_wall_ms\x18\b \x01(\x03B\x04\x88\xb5\x18\x05R\rexpiresWallMs\x12#\n" +
 	"\n" +
-	"created_by\x18\t \x01(\tR\tcreatedBy\x12\x14\n" +
+	"created_by\x18\t \x01(\tB\x04\x88\xb5\x18\tR\tcreatedBy\x12\x1a\n" +
 	"\x05cloud\x18\n" +
-	" \x01(\tR\x05cloud\x12\x12\n" +
-	"\x04user\x18\v \x01(\tR\x04user\x12\x10\n" +
-	"\x03pod\x18\f \x01(\tR\x03pod\x12\x19\n" +
-	"\bmax_keys\x18\r \x01(\rR\amaxKeys\x12\x1a\n" +
-	"\x05pools\x18\x0e \x03(\tB\x04\x80\xb5\x18\x05R\x05pools\x12(\n" +
-	"\x10extended_wall_ms\x18\x0f \x01(\x03R\x0eextendedWallMs\x12\x1c\n" +
-	"\tsuspended\x18\x14 \x01(\bR\tsuspended\x12\x1e\n" +
-	"\arevoked\x18\x15 \x01(\bB\x04\x80\xb5\x18\tR\arevoked\"I\n" +
+	" \x01(\tB\x04\x88\xb5\x18\aR\x05cloud\x12\x18\n" +
+	"\x04user\x18\v \x01(\tB\x04\x88\xb5\x18\aR\x04user\x12\x16\n" +
+	"\x03pod\x18\f \x01(\tB\x04\x88\xb5\x18\aR\x03pod\x12\x1f\n" +
+	"\bmax_keys\x18\r \x01(\rB\x04\x88\xb5\x18\aR\amaxKeys\x12\x1e\n" +
+	"\x05pools\x18\x0e \x03(\tB\b\x80\xb5\x18\x05\x88\xb5\x18\aR\x05pools\x12.\n" +
+	"\x10extended_wall_ms\x18\x0f \x01(\x03B\x04\x88\xb5\x18\tR\x0eextendedWallMs\x12\"\n" +
+	"\tsuspended\x18\x14 \x01(\bB\x04\x88\xb5\x18\x05R\tsuspended\x12\"\n" +
+	"\arevoked\x18\x15 \x01(\bB\b\x80\xb5\x18\t\x88\xb5\x18\x05R\arevoked\"I\n" +
 	"\x03Pod\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
@@ -18613,61 +18788,61 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\atx_hash\x18\x04 \x01(\fR\x06txHash\x12!\n" +
 	"\fblock_number\x18\x05 \x01(\x04R\vblockNumber\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x124\n" +
-	"\averdict\x18\a \x01(\x0e2\x1a.keysteward.fsm.v1.VerdictR\averdict\"~\n" +
-	"\bMetadata\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1d\n" +
+	"\averdict\x18\a \x01(\x0e2\x1a.keysteward.fsm.v1.VerdictR\averdict\"\x96\x01\n" +
+	"\bMetadata\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x04name\x12&\n" +
+	"\vdescription\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\vdescription\x12#\n" +
 	"\n" +
-	"user_data1\x18\x03 \x01(\tR\tuserData1\x12\x1d\n" +
+	"user_data1\x18\x03 \x01(\tB\x04\x88\xb5\x18\x02R\tuserData1\x12#\n" +
 	"\n" +
-	"user_data2\x18\x04 \x01(\tR\tuserData2\"\xfb\x06\n" +
-	"\x06Object\x126\n" +
-	"\aproject\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.ProjectH\x00R\aproject\x12@\n" +
-	"\bprovider\x18\x02 \x01(\v2\".keysteward.fsm.v1.ClusterProviderH\x00R\bprovider\x12@\n" +
-	"\acluster\x18\x03 \x01(\v2$.keysteward.fsm.v1.KubernetesClusterH\x00R\acluster\x127\n" +
-	"\x05cloud\x18\x04 \x01(\v2\x1f.keysteward.fsm.v1.LogicalCloudH\x00R\x05cloud\x12C\n" +
-	"\treference\x18\x05 \x01(\v2#.keysteward.fsm.v1.ClusterReferenceH\x00R\treference\x12C\n" +
+	"user_data2\x18\x04 \x01(\tB\x04\x88\xb5\x18\x02R\tuserData2\"\xc9\a\n" +
+	"\x06Object\x12<\n" +
+	"\aproject\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.ProjectB\x04\x88\xb5\x18\tH\x00R\aproject\x12F\n" +
+	"\bprovider\x18\x02 \x01(\v2\".keysteward.fsm.v1.ClusterProviderB\x04\x88\xb5\x18\tH\x00R\bprovider\x12F\n" +
+	"\acluster\x18\x03 \x01(\v2$.keysteward.fsm.v1.KubernetesClusterB\x04\x88\xb5\x18\tH\x00R\acluster\x12=\n" +
+	"\x05cloud\x18\x04 \x01(\v2\x1f.keysteward.fsm.v1.LogicalCloudB\x04\x88\xb5\x18\tH\x00R\x05cloud\x12I\n" +
+	"\treference\x18\x05 \x01(\v2#.keysteward.fsm.v1.ClusterReferenceB\x04\x88\xb5\x18\tH\x00R\treference\x12I\n" +
 	"\n" +
-	"permission\x18\x06 \x01(\v2!.keysteward.fsm.v1.UserPermissionH\x00R\n" +
-	"permission\x127\n" +
-	"\x05quota\x18\a \x01(\v2\x1f.keysteward.fsm.v1.ClusterQuotaH\x00R\x05quota\x12=\n" +
+	"permission\x18\x06 \x01(\v2!.keysteward.fsm.v1.UserPermissionB\x04\x88\xb5\x18\tH\x00R\n" +
+	"permission\x12=\n" +
+	"\x05quota\x18\a \x01(\v2\x1f.keysteward.fsm.v1.ClusterQuotaB\x04\x88\xb5\x18\tH\x00R\x05quota\x12C\n" +
 	"\n" +
-	"key_values\x18\b \x01(\v2\x1c.keysteward.fsm.v1.KeyValuesH\x00R\tkeyValues\x127\n" +
-	"\buser_key\x18\t \x01(\v2\x1a.keysteward.fsm.v1.UserKeyH\x00R\auserKey\x12L\n" +
+	"key_values\x18\b \x01(\v2\x1c.keysteward.fsm.v1.KeyValuesB\x04\x88\xb5\x18\tH\x00R\tkeyValues\x12=\n" +
+	"\buser_key\x18\t \x01(\v2\x1a.keysteward.fsm.v1.UserKeyB\x04\x88\xb5\x18\tH\x00R\auserKey\x12P\n" +
 	"\rcluster_label\x18\n" +
-	" \x01(\v2\x1f.keysteward.fsm.v1.ClusterLabelB\x04\x80\xb5\x18\x04H\x00R\fclusterLabel\x12Y\n" +
-	"\x12cluster_key_values\x18\v \x01(\v2#.keysteward.fsm.v1.ClusterKeyValuesB\x04\x80\xb5\x18\x04H\x00R\x10clusterKeyValues\x12E\n" +
+	" \x01(\v2\x1f.keysteward.fsm.v1.ClusterLabelB\b\x80\xb5\x18\x04\x88\xb5\x18\tH\x00R\fclusterLabel\x12]\n" +
+	"\x12cluster_key_values\x18\v \x01(\v2#.keysteward.fsm.v1.ClusterKeyValuesB\b\x80\xb5\x18\x04\x88\xb5\x18\tH\x00R\x10clusterKeyValues\x12I\n" +
 	"\n" +
-	"controller\x18\f \x01(\v2\x1d.keysteward.fsm.v1.ControllerB\x04\x80\xb5\x18\x04H\x00R\n" +
-	"controller\x12!\n" +
-	"\fcreated_with\x18\x14 \x01(\tR\vcreatedWith\x12&\n" +
-	"\x0fcreated_wall_ms\x18\x15 \x01(\x03R\rcreatedWallMsB\x06\n" +
-	"\x04kind\"B\n" +
-	"\aProject\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"\x80\x01\n" +
-	"\x0fClusterProvider\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x124\n" +
-	"\x05rsync\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.RsyncB\x04\x80\xb5\x18\x04R\x05rsync\"`\n" +
+	"controller\x18\f \x01(\v2\x1d.keysteward.fsm.v1.ControllerB\b\x80\xb5\x18\x04\x88\xb5\x18\tH\x00R\n" +
+	"controller\x12'\n" +
+	"\fcreated_with\x18\x14 \x01(\tB\x04\x88\xb5\x18\tR\vcreatedWith\x12,\n" +
+	"\x0fcreated_wall_ms\x18\x15 \x01(\x03B\x04\x88\xb5\x18\tR\rcreatedWallMsB\x06\n" +
+	"\x04kind\"H\n" +
+	"\aProject\x12=\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\"\x8a\x01\n" +
+	"\x0fClusterProvider\x12=\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x128\n" +
+	"\x05rsync\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.RsyncB\b\x80\xb5\x18\x04\x88\xb5\x18\x02R\x05rsync\"`\n" +
 	"\x05Rsync\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12%\n" +
 	"\x0eetcd_endpoints\x18\x02 \x03(\tR\retcdEndpoints\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xc4\x05\n" +
-	"\x11KubernetesCluster\x12\x1a\n" +
-	"\bprovider\x18\x01 \x01(\tR\bprovider\x127\n" +
-	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x16\n" +
-	"\x06server\x18\x03 \x01(\tR\x06server\x12\x1c\n" +
-	"\tauthority\x18\x04 \x01(\tR\tauthority\x12&\n" +
-	"\x0ftls_server_name\x18\x05 \x01(\tR\rtlsServerName\x12\x16\n" +
-	"\x06sealed\x18\x06 \x01(\fR\x06sealed\x12\x10\n" +
-	"\x03uid\x18\a \x01(\tR\x03uid\x12)\n" +
-	"\ruser_endpoint\x18\b \x01(\tB\x04\x80\xb5\x18\x04R\fuserEndpoint\x12\x1e\n" +
-	"\amonitor\x18\x14 \x01(\bB\x04\x80\xb5\x18\x04R\amonitor\x128\n" +
-	"\x06health\x18\t \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\x90\x06\n" +
+	"\x11KubernetesCluster\x12 \n" +
+	"\bprovider\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\bprovider\x12=\n" +
+	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\x1c\n" +
+	"\x06server\x18\x03 \x01(\tB\x04\x88\xb5\x18\x02R\x06server\x12\"\n" +
+	"\tauthority\x18\x04 \x01(\tB\x04\x88\xb5\x18\x02R\tauthority\x12,\n" +
+	"\x0ftls_server_name\x18\x05 \x01(\tB\x04\x88\xb5\x18\x02R\rtlsServerName\x12\x1c\n" +
+	"\x06sealed\x18\x06 \x01(\fB\x04\x88\xb5\x18\x02R\x06sealed\x12\x16\n" +
+	"\x03uid\x18\a \x01(\tB\x04\x88\xb5\x18\aR\x03uid\x12-\n" +
+	"\ruser_endpoint\x18\b \x01(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\x02R\fuserEndpoint\x12\"\n" +
+	"\amonitor\x18\x14 \x01(\bB\b\x80\xb5\x18\x04\x88\xb5\x18\x02R\amonitor\x12>\n" +
+	"\x06health\x18\t \x01(\v2 .keysteward.fsm.v1.ClusterHealthB\x04\x88\xb5\x18\tR\x06health\x12P\n" +
 	"\x0fuser_credential\x18\n" +
-	" \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\x12\"\n" +
-	"\rmoved_wall_ms\x18\v \x01(\x03R\vmovedWallMs\x12g\n" +
-	"\x0fkept_namespaces\x18\f \x03(\v28.keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntryB\x04\x80\xb5\x18\bR\x0ekeptNamespaces\x121\n" +
-	"\x12kept_unknown_up_to\x18\r \x01(\x04B\x04\x80\xb5\x18\bR\x0fkeptUnknownUpTo\x1aA\n" +
+	" \x01(\x0e2!.keysteward.fsm.v1.UserCredentialB\x04\x88\xb5\x18\tR\x0euserCredential\x12(\n" +
+	"\rmoved_wall_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\tR\vmovedWallMs\x12k\n" +
+	"\x0fkept_namespaces\x18\f \x03(\v28.keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntryB\b\x80\xb5\x18\b\x88\xb5\x18\x05R\x0ekeptNamespaces\x125\n" +
+	"\x12kept_unknown_up_to\x18\r \x01(\x04B\b\x80\xb5\x18\b\x88\xb5\x18\x05R\x0fkeptUnknownUpTo\x1aA\n" +
 	"\x13KeptNamespacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x01\n" +
@@ -18681,36 +18856,36 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xaf\v\n" +
-	"\fLogicalCloud\x12\x18\n" +
-	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
-	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12C\n" +
-	"\x06labels\x18\x04 \x03(\v2+.keysteward.fsm.v1.LogicalCloud.LabelsEntryR\x06labels\x12\x12\n" +
-	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1c\n" +
-	"\talgorithm\x18\x06 \x01(\tR\talgorithm\x12-\n" +
-	"\x12expiration_seconds\x18\a \x01(\rR\x11expirationSeconds\x12\x1a\n" +
-	"\x05users\x18\b \x03(\tB\x04\x80\xb5\x18\x04R\x05users\x12\x1c\n" +
-	"\x06groups\x18\t \x03(\tB\x04\x80\xb5\x18\x04R\x06groups\x12N\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xa5\f\n" +
+	"\fLogicalCloud\x12\x1e\n" +
+	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12=\n" +
+	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\"\n" +
+	"\tnamespace\x18\x03 \x01(\tB\x04\x88\xb5\x18\aR\tnamespace\x12I\n" +
+	"\x06labels\x18\x04 \x03(\v2+.keysteward.fsm.v1.LogicalCloud.LabelsEntryB\x04\x88\xb5\x18\bR\x06labels\x12\x18\n" +
+	"\x04user\x18\x05 \x01(\tB\x04\x88\xb5\x18\bR\x04user\x12\"\n" +
+	"\talgorithm\x18\x06 \x01(\tB\x04\x88\xb5\x18\x02R\talgorithm\x123\n" +
+	"\x12expiration_seconds\x18\a \x01(\rB\x04\x88\xb5\x18\bR\x11expirationSeconds\x12\x1e\n" +
+	"\x05users\x18\b \x03(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\bR\x05users\x12 \n" +
+	"\x06groups\x18\t \x03(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\bR\x06groups\x12R\n" +
 	"\rcluster_roles\x18\n" +
-	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantB\x04\x80\xb5\x18\x04R\fclusterRoles\x12\x1a\n" +
-	"\x05admin\x18\v \x01(\bB\x04\x80\xb5\x18\x04R\x05admin\x12e\n" +
-	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryB\x04\x80\xb5\x18\x05R\x0fdefaultRequests\x12_\n" +
-	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\x04\x80\xb5\x18\x05R\rdefaultLimits\x12X\n" +
-	"\vannotations\x18\x0e \x03(\v20.keysteward.fsm.v1.LogicalCloud.AnnotationsEntryB\x04\x80\xb5\x18\bR\vannotations\x12+\n" +
-	"\x0ekeep_namespace\x18\x0f \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x12C\n" +
+	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantB\b\x80\xb5\x18\x04\x88\xb5\x18\bR\fclusterRoles\x12\x1e\n" +
+	"\x05admin\x18\v \x01(\bB\b\x80\xb5\x18\x04\x88\xb5\x18\aR\x05admin\x12i\n" +
+	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryB\b\x80\xb5\x18\x05\x88\xb5\x18\bR\x0fdefaultRequests\x12c\n" +
+	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\b\x80\xb5\x18\x05\x88\xb5\x18\bR\rdefaultLimits\x12\\\n" +
+	"\vannotations\x18\x0e \x03(\v20.keysteward.fsm.v1.LogicalCloud.AnnotationsEntryB\b\x80\xb5\x18\b\x88\xb5\x18\bR\vannotations\x12/\n" +
+	"\x0ekeep_namespace\x18\x0f \x01(\bB\b\x80\xb5\x18\b\x88\xb5\x18\x05R\rkeepNamespace\x12G\n" +
 	"\n" +
-	"identities\x18\x10 \x01(\v2\x1d.keysteward.fsm.v1.IdentitiesB\x04\x80\xb5\x18\bR\n" +
-	"identities\x123\n" +
-	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
+	"identities\x18\x10 \x01(\v2\x1d.keysteward.fsm.v1.IdentitiesB\b\x80\xb5\x18\b\x88\xb5\x18\tR\n" +
+	"identities\x129\n" +
+	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateB\x04\x88\xb5\x18\x05R\x05state\x12$\n" +
 	"\n" +
-	"generation\x18\x15 \x01(\x04R\n" +
-	"generation\x120\n" +
-	"\x04plan\x18\x16 \x01(\v2\x1c.keysteward.fsm.v1.CloudPlanR\x04plan\x12-\n" +
-	"\x03key\x18\x17 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyR\x03key\x128\n" +
-	"\aactions\x18\x18 \x03(\v2\x1e.keysteward.fsm.v1.CloudActionR\aactions\x12\x19\n" +
-	"\bsince_ms\x18\x19 \x01(\x04R\asinceMs\x12B\n" +
-	"\bdisputed\x18\x1a \x01(\v2 .keysteward.fsm.v1.DisputedCloudB\x04\x80\xb5\x18\tR\bdisputed\x1a9\n" +
+	"generation\x18\x15 \x01(\x04B\x04\x88\xb5\x18\tR\n" +
+	"generation\x126\n" +
+	"\x04plan\x18\x16 \x01(\v2\x1c.keysteward.fsm.v1.CloudPlanB\x04\x88\xb5\x18\tR\x04plan\x123\n" +
+	"\x03key\x18\x17 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyB\x04\x88\xb5\x18\tR\x03key\x12>\n" +
+	"\aactions\x18\x18 \x03(\v2\x1e.keysteward.fsm.v1.CloudActionB\x04\x88\xb5\x18\tR\aactions\x12\x1f\n" +
+	"\bsince_ms\x18\x19 \x01(\x04B\x04\x88\xb5\x18\tR\asinceMs\x12F\n" +
+	"\bdisputed\x18\x1a \x01(\v2 .keysteward.fsm.v1.DisputedCloudB\b\x80\xb5\x18\t\x88\xb5\x18\x05R\bdisputed\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
@@ -18724,24 +18899,24 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"1\n" +
 	"\rDisputedCloud\x12 \n" +
-	"\bwithheld\x18\x01 \x03(\tB\x04\x80\xb5\x18\tR\bwithheld\"\x83\x02\n" +
-	"\tCloudPlan\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1e\n" +
+	"\bwithheld\x18\x01 \x03(\tB\x04\x80\xb5\x18\tR\bwithheld\"\xa1\x02\n" +
+	"\tCloudPlan\x12 \n" +
+	"\brevision\x18\x01 \x01(\x04B\x04\x88\xb5\x18\tR\brevision\x12$\n" +
 	"\n" +
-	"references\x18\x02 \x03(\tR\n" +
-	"references\x12C\n" +
-	"\vpermissions\x18\x03 \x03(\v2!.keysteward.fsm.v1.UserPermissionR\vpermissions\x127\n" +
-	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaR\x06quotas\x12<\n" +
-	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\xb4\x06\n" +
-	"\rCloudSettings\x12D\n" +
-	"\x06labels\x18\x01 \x03(\v2,.keysteward.fsm.v1.CloudSettings.LabelsEntryR\x06labels\x12-\n" +
-	"\x12expiration_seconds\x18\x02 \x01(\rR\x11expirationSeconds\x122\n" +
-	"\x05users\x18\x03 \x03(\v2\x1c.keysteward.fsm.v1.CloudUserR\x05users\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups\x12H\n" +
-	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12`\n" +
-	"\x10default_requests\x18\x06 \x03(\v25.keysteward.fsm.v1.CloudSettings.DefaultRequestsEntryR\x0fdefaultRequests\x12Z\n" +
-	"\x0edefault_limits\x18\a \x03(\v23.keysteward.fsm.v1.CloudSettings.DefaultLimitsEntryR\rdefaultLimits\x12Y\n" +
-	"\vannotations\x18\b \x03(\v21.keysteward.fsm.v1.CloudSettings.AnnotationsEntryB\x04\x80\xb5\x18\bR\vannotations\x1a9\n" +
+	"references\x18\x02 \x03(\tB\x04\x88\xb5\x18\x04R\n" +
+	"references\x12I\n" +
+	"\vpermissions\x18\x03 \x03(\v2!.keysteward.fsm.v1.UserPermissionB\x04\x88\xb5\x18\x04R\vpermissions\x12=\n" +
+	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaB\x04\x88\xb5\x18\x05R\x06quotas\x12B\n" +
+	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsB\x04\x88\xb5\x18\tR\bsettings\"\xe2\x06\n" +
+	"\rCloudSettings\x12J\n" +
+	"\x06labels\x18\x01 \x03(\v2,.keysteward.fsm.v1.CloudSettings.LabelsEntryB\x04\x88\xb5\x18\x06R\x06labels\x123\n" +
+	"\x12expiration_seconds\x18\x02 \x01(\rB\x04\x88\xb5\x18\x05R\x11expirationSeconds\x128\n" +
+	"\x05users\x18\x03 \x03(\v2\x1c.keysteward.fsm.v1.CloudUserB\x04\x88\xb5\x18\x04R\x05users\x12\x1c\n" +
+	"\x06groups\x18\x04 \x03(\tB\x04\x88\xb5\x18\x04R\x06groups\x12N\n" +
+	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantB\x04\x88\xb5\x18\x04R\fclusterRoles\x12f\n" +
+	"\x10default_requests\x18\x06 \x03(\v25.keysteward.fsm.v1.CloudSettings.DefaultRequestsEntryB\x04\x88\xb5\x18\x06R\x0fdefaultRequests\x12`\n" +
+	"\x0edefault_limits\x18\a \x03(\v23.keysteward.fsm.v1.CloudSettings.DefaultLimitsEntryB\x04\x88\xb5\x18\x06R\rdefaultLimits\x12]\n" +
+	"\vannotations\x18\b \x03(\v21.keysteward.fsm.v1.CloudSettings.AnnotationsEntryB\b\x80\xb5\x18\b\x88\xb5\x18\x06R\vannotations\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
@@ -18753,25 +18928,25 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"~\n" +
-	"\tCloudUser\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\tCloudUser\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\aR\x04name\x12$\n" +
 	"\n" +
-	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\x12=\n" +
-	"\bidentity\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.IdentityB\x04\x80\xb5\x18\bR\bidentity\"\xa9\x01\n" +
+	"generation\x18\x02 \x01(\x04B\x04\x88\xb5\x18\tR\n" +
+	"generation\x12A\n" +
+	"\bidentity\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.IdentityB\b\x80\xb5\x18\b\x88\xb5\x18\aR\bidentity\"\xad\x01\n" +
 	"\n" +
-	"Identities\x12D\n" +
-	"\x05users\x18\x01 \x03(\v2(.keysteward.fsm.v1.Identities.UsersEntryB\x04\x80\xb5\x18\bR\x05users\x1aU\n" +
+	"Identities\x12H\n" +
+	"\x05users\x18\x01 \x03(\v2(.keysteward.fsm.v1.Identities.UsersEntryB\b\x80\xb5\x18\b\x88\xb5\x18\tR\x05users\x1aU\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.IdentityR\x05value:\x028\x01\"\x86\x01\n" +
-	"\bIdentity\x12\x1a\n" +
-	"\x05email\x18\x01 \x01(\tB\x04\x80\xb5\x18\bR\x05email\x12\x1e\n" +
-	"\asubject\x18\x02 \x01(\tB\x04\x80\xb5\x18\bR\asubject\x12\"\n" +
-	"\tsuspended\x18\x03 \x01(\bB\x04\x80\xb5\x18\bR\tsuspended\x12\x1a\n" +
-	"\x05group\x18\x04 \x01(\tB\x04\x80\xb5\x18\tR\x05group\"\xa4\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.IdentityR\x05value:\x028\x01\"\x96\x01\n" +
+	"\bIdentity\x12\x1e\n" +
+	"\x05email\x18\x01 \x01(\tB\b\x80\xb5\x18\b\x88\xb5\x18\aR\x05email\x12\"\n" +
+	"\asubject\x18\x02 \x01(\tB\b\x80\xb5\x18\b\x88\xb5\x18\aR\asubject\x12&\n" +
+	"\tsuspended\x18\x03 \x01(\bB\b\x80\xb5\x18\b\x88\xb5\x18\x05R\tsuspended\x12\x1e\n" +
+	"\x05group\x18\x04 \x01(\tB\b\x80\xb5\x18\t\x88\xb5\x18\aR\x05group\"\xa4\x01\n" +
 	"\n" +
 	"Suspension\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12\x18\n" +
@@ -18799,11 +18974,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12-\n" +
-	"\x03key\x18\x04 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyR\x03key\"T\n" +
-	"\x10ClusterRoleGrant\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05users\x18\x02 \x03(\tR\x05users\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"|\n" +
+	"\x03key\x18\x04 \x01(\v2\x1b.keysteward.fsm.v1.CloudKeyR\x03key\"f\n" +
+	"\x10ClusterRoleGrant\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\x04name\x12\x1a\n" +
+	"\x05users\x18\x02 \x03(\tB\x04\x88\xb5\x18\x04R\x05users\x12\x1c\n" +
+	"\x06groups\x18\x03 \x03(\tB\x04\x88\xb5\x18\x04R\x06groups\"|\n" +
 	"\bCloudKey\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12\x1d\n" +
 	"\n" +
@@ -18818,59 +18993,59 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12\x17\n" +
 	"\awall_ms\x18\x04 \x01(\x03R\x06wallMs\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\"\xdb\x01\n" +
-	"\x10ClusterReference\x12\x18\n" +
-	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
-	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1a\n" +
-	"\bprovider\x18\x04 \x01(\tR\bprovider\x12\x18\n" +
-	"\acluster\x18\x05 \x01(\tR\acluster\x12(\n" +
-	"\x10load_balancer_ip\x18\x06 \x01(\tR\x0eloadBalancerIp\"\xd1\x02\n" +
-	"\x0eUserPermission\x12\x18\n" +
-	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
-	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
-	"\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x1d\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\"\xff\x01\n" +
+	"\x10ClusterReference\x12\x1e\n" +
+	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12\x1a\n" +
+	"\x05cloud\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\x05cloud\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12 \n" +
+	"\bprovider\x18\x04 \x01(\tB\x04\x88\xb5\x18\aR\bprovider\x12\x1e\n" +
+	"\acluster\x18\x05 \x01(\tB\x04\x88\xb5\x18\aR\acluster\x12.\n" +
+	"\x10load_balancer_ip\x18\x06 \x01(\tB\x04\x88\xb5\x18\x02R\x0eloadBalancerIp\"\x87\x03\n" +
+	"\x0eUserPermission\x12\x1e\n" +
+	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12\x1a\n" +
+	"\x05cloud\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\x05cloud\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\"\n" +
+	"\tnamespace\x18\x04 \x01(\tB\x04\x88\xb5\x18\x04R\tnamespace\x12#\n" +
 	"\n" +
-	"api_groups\x18\x05 \x03(\tR\tapiGroups\x12\x1c\n" +
-	"\tresources\x18\x06 \x03(\tR\tresources\x12\x14\n" +
-	"\x05verbs\x18\a \x03(\tR\x05verbs\x12+\n" +
-	"\x0eresource_names\x18\b \x03(\tB\x04\x80\xb5\x18\x04R\rresourceNames\x12\x1a\n" +
-	"\x05users\x18\t \x03(\tB\x04\x80\xb5\x18\x04R\x05users\x12\x1c\n" +
+	"api_groups\x18\x05 \x03(\tB\x04\x88\xb5\x18\x04R\tapiGroups\x12\"\n" +
+	"\tresources\x18\x06 \x03(\tB\x04\x88\xb5\x18\x04R\tresources\x12\x1a\n" +
+	"\x05verbs\x18\a \x03(\tB\x04\x88\xb5\x18\x04R\x05verbs\x12/\n" +
+	"\x0eresource_names\x18\b \x03(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\x04R\rresourceNames\x12\x1e\n" +
+	"\x05users\x18\t \x03(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\x04R\x05users\x12 \n" +
 	"\x06groups\x18\n" +
-	" \x03(\tB\x04\x80\xb5\x18\x04R\x06groups\"\xef\x01\n" +
-	"\fClusterQuota\x12\x18\n" +
-	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
-	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12=\n" +
-	"\x04hard\x18\x04 \x03(\v2).keysteward.fsm.v1.ClusterQuota.HardEntryR\x04hard\x1a7\n" +
+	" \x03(\tB\b\x80\xb5\x18\x04\x88\xb5\x18\x04R\x06groups\"\x87\x02\n" +
+	"\fClusterQuota\x12\x1e\n" +
+	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12\x1a\n" +
+	"\x05cloud\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\x05cloud\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12C\n" +
+	"\x04hard\x18\x04 \x03(\v2).keysteward.fsm.v1.ClusterQuota.HardEntryB\x04\x88\xb5\x18\x05R\x04hard\x1a7\n" +
 	"\tHardEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x01\n" +
-	"\tKeyValues\x12\x18\n" +
-	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
-	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x14\n" +
-	"\x05pairs\x18\x04 \x03(\tR\x05pairs\"}\n" +
-	"\fClusterLabel\x12\x1a\n" +
-	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
-	"\acluster\x18\x02 \x01(\tR\acluster\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"\x97\x01\n" +
-	"\x10ClusterKeyValues\x12\x1a\n" +
-	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
-	"\acluster\x18\x02 \x01(\tR\acluster\x127\n" +
-	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x14\n" +
-	"\x05pairs\x18\x04 \x03(\tR\x05pairs\"\xbd\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +
+	"\tKeyValues\x12\x1e\n" +
+	"\aproject\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\aproject\x12\x1a\n" +
+	"\x05cloud\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\x05cloud\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\x1a\n" +
+	"\x05pairs\x18\x04 \x03(\tB\x04\x88\xb5\x18\x02R\x05pairs\"\x8f\x01\n" +
+	"\fClusterLabel\x12 \n" +
+	"\bprovider\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\bprovider\x12\x1e\n" +
+	"\acluster\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\acluster\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\"\xaf\x01\n" +
+	"\x10ClusterKeyValues\x12 \n" +
+	"\bprovider\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\bprovider\x12\x1e\n" +
+	"\acluster\x18\x02 \x01(\tB\x04\x88\xb5\x18\tR\acluster\x12=\n" +
+	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\x1a\n" +
+	"\x05pairs\x18\x04 \x03(\tB\x04\x88\xb5\x18\x02R\x05pairs\"\xe1\x01\n" +
 	"\n" +
-	"Controller\x12\x1e\n" +
+	"Controller\x12$\n" +
 	"\n" +
-	"collection\x18\x01 \x01(\tR\n" +
-	"collection\x127\n" +
-	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x12\n" +
-	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
-	"\x04port\x18\x04 \x01(\x03R\x04port\x12\x12\n" +
-	"\x04type\x18\x05 \x01(\tR\x04type\x12\x1a\n" +
-	"\bpriority\x18\x06 \x01(\x03R\bpriority\"\xd9\x06\n" +
+	"collection\x18\x01 \x01(\tB\x04\x88\xb5\x18\tR\n" +
+	"collection\x12=\n" +
+	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataB\x04\x88\xb5\x18\tR\bmetadata\x12\x18\n" +
+	"\x04host\x18\x03 \x01(\tB\x04\x88\xb5\x18\x02R\x04host\x12\x18\n" +
+	"\x04port\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x02R\x04port\x12\x18\n" +
+	"\x04type\x18\x05 \x01(\tB\x04\x88\xb5\x18\x02R\x04type\x12 \n" +
+	"\bpriority\x18\x06 \x01(\x03B\x04\x88\xb5\x18\x02R\bpriority\"\xd9\x06\n" +
 	"\vCertificate\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1c\n" +
@@ -18994,7 +19169,23 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"generation\x12\x1e\n" +
 	"\n" +
 	"references\x18\x04 \x03(\tR\n" +
-	"references*\xdb\x01\n" +
+	"references*\xba\x01\n" +
+	"\x04Side\x12\x14\n" +
+	"\x10SIDE_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fSIDE_NEITHER\x10\x01\x12\x11\n" +
+	"\rSIDE_HARMLESS\x10\x02\x12\r\n" +
+	"\tSIDE_HELD\x10\x03\x12\x0f\n" +
+	"\vSIDE_COMMON\x10\x04\x12\x11\n" +
+	"\rSIDE_STRICTER\x10\x05\x12\x10\n" +
+	"\fSIDE_RUNNING\x10\x06\x12\x0e\n" +
+	"\n" +
+	"SIDE_ALIKE\x10\a\x12\x10\n" +
+	"\fSIDE_IN_PLAN\x10\b\x12\x10\n" +
+	"\fSIDE_DERIVED\x10\t*G\n" +
+	"\aPayment\x12\x17\n" +
+	"\x13PAYMENT_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fPAYMENT_NONE\x10\x01\x12\x11\n" +
+	"\rPAYMENT_LIMIT\x10\x02*\xdb\x01\n" +
 	"\bKeyState\x12\x19\n" +
 	"\x15KEY_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13KEY_STATE_GENERATED\x10\x01\x12\x18\n" +
@@ -19050,7 +19241,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x18CERTIFICATE_STATE_DENIED\x10\x05\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_FAILED\x10\x06\x12 \n" +
 	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\a:5\n" +
-	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:D\n" +
+	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:L\n" +
+	"\x04side\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\x0e2\x17.keysteward.fsm.v1.SideR\x04side:U\n" +
+	"\apayment\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\x0e2\x1a.keysteward.fsm.v1.PaymentR\apayment:D\n" +
 	"\vvalue_level\x12!.google.protobuf.EnumValueOptions\x18І\x03 \x01(\rR\n" +
 	"valueLevelB,Z*github.com/keysteward/keysteward/fsm/fsmpbb\x06proto3"
 
@@ -19066,512 +19259,518 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
 var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 190)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
-	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
-	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
-	(AllocationState)(0),                  // 2: keysteward.fsm.v1.AllocationState
-	(DepositState)(0),                     // 3: keysteward.fsm.v1.DepositState
-	(Verdict)(0),                          // 4: keysteward.fsm.v1.Verdict
-	(UserCredential)(0),                   // 5: keysteward.fsm.v1.UserCredential
-	(CloudState)(0),                       // 6: keysteward.fsm.v1.CloudState
-	(CertificateState)(0),                 // 7: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),             // 8: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),              // 9: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),                 // 10: keysteward.fsm.v1.Observation.Kind
-	(PauseTarget_Scope)(0),                // 11: keysteward.fsm.v1.PauseTarget.Scope
-	(Pause_Cause)(0),                      // 12: keysteward.fsm.v1.Pause.Cause
-	(Pause_Block)(0),                      // 13: keysteward.fsm.v1.Pause.Block
-	(PoolPod_State)(0),                    // 14: keysteward.fsm.v1.PoolPod.State
-	(PoolPod_Work)(0),                     // 15: keysteward.fsm.v1.PoolPod.Work
-	(Proof_Kind)(0),                       // 16: keysteward.fsm.v1.Proof.Kind
-	(Proof_Check)(0),                      // 17: keysteward.fsm.v1.Proof.Check
-	(StakeChange_State)(0),                // 18: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),              // 19: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),                // 20: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0),      // 21: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                         // 22: keysteward.fsm.v1.Batch
-	(*Command)(nil),                       // 23: keysteward.fsm.v1.Command
-	(*AllowExits)(nil),                    // 24: keysteward.fsm.v1.AllowExits
-	(*DropRejectedExit)(nil),              // 25: keysteward.fsm.v1.DropRejectedExit
-	(*PutPool)(nil),                       // 26: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),                    // 27: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                      // 28: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                     // 29: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),                // 30: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),                 // 31: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),                // 32: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),                    // 33: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),              // 34: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),              // 35: keysteward.fsm.v1.DecideSignatures
-	(*Network)(nil),                       // 36: keysteward.fsm.v1.Network
-	(*ObserveGenesis)(nil),                // 37: keysteward.fsm.v1.ObserveGenesis
-	(*SetNetwork)(nil),                    // 38: keysteward.fsm.v1.SetNetwork
-	(*SigningRequest)(nil),                // 39: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                     // 40: keysteward.fsm.v1.KeysOfPod
-	(*ConfirmChain)(nil),                  // 41: keysteward.fsm.v1.ConfirmChain
-	(*ImportHistory)(nil),                 // 42: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),             // 43: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),                    // 44: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                          // 45: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                        // 46: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),                   // 47: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),                   // 48: keysteward.fsm.v1.RevokeToken
-	(*ExtendTokens)(nil),                  // 49: keysteward.fsm.v1.ExtendTokens
-	(*ConfirmToken)(nil),                  // 50: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                     // 51: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),                  // 52: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                          // 53: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                     // 54: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),                  // 55: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),                // 56: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),                 // 57: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                        // 58: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                      // 59: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),                   // 60: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                      // 61: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                       // 62: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),                   // 63: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),                // 64: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),                    // 65: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),                  // 66: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),                   // 67: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),                  // 68: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),                 // 69: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),               // 70: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),                   // 71: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),              // 72: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),                  // 73: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),                   // 74: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),                // 75: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),                  // 76: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),                // 77: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),                    // 78: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),                   // 79: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),                // 80: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),               // 81: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),                   // 82: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                         // 83: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),                  // 84: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),                 // 85: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),                // 86: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),                  // 87: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),                    // 88: keysteward.fsm.v1.ExportKeys
-	(*RetireKeys)(nil),                    // 89: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),             // 90: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                     // 91: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                     // 92: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                      // 93: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),                 // 94: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),                  // 95: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),                // 96: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),                 // 97: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),                // 98: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),                 // 99: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                      // 100: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                        // 101: keysteward.fsm.v1.Record
-	(*Header)(nil),                        // 102: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                       // 103: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                          // 104: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                        // 105: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                          // 106: keysteward.fsm.v1.Pool
-	(*DisputedPool)(nil),                  // 107: keysteward.fsm.v1.DisputedPool
-	(*LastMove)(nil),                      // 108: keysteward.fsm.v1.LastMove
-	(*CountedExit)(nil),                   // 109: keysteward.fsm.v1.CountedExit
-	(*SubmittedExit)(nil),                 // 110: keysteward.fsm.v1.SubmittedExit
-	(*ObservedCredentials)(nil),           // 111: keysteward.fsm.v1.ObservedCredentials
-	(*PoolSettings)(nil),                  // 112: keysteward.fsm.v1.PoolSettings
-	(*Bidding)(nil),                       // 113: keysteward.fsm.v1.Bidding
-	(*Builder)(nil),                       // 114: keysteward.fsm.v1.Builder
-	(*DepositTerms)(nil),                  // 115: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                         // 116: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                       // 117: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                       // 118: keysteward.fsm.v1.Restore
-	(*Choice)(nil),                        // 119: keysteward.fsm.v1.Choice
-	(*IndexRange)(nil),                    // 120: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),             // 121: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                       // 122: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                        // 123: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                     // 124: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),                    // 125: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),                    // 126: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),                    // 127: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                         // 128: keysteward.fsm.v1.Stake
-	(*Member)(nil),                        // 129: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),              // 130: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                        // 131: keysteward.fsm.v1.Secret
-	(*Token)(nil),                         // 132: keysteward.fsm.v1.Token
-	(*Pod)(nil),                           // 133: keysteward.fsm.v1.Pod
-	(*Key)(nil),                           // 134: keysteward.fsm.v1.Key
-	(*Request)(nil),                       // 135: keysteward.fsm.v1.Request
-	(*Proof)(nil),                         // 136: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),                    // 137: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),                // 138: keysteward.fsm.v1.SigningHistory
-	(*SourceBound)(nil),                   // 139: keysteward.fsm.v1.SourceBound
-	(*SignedBlock)(nil),                   // 140: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),             // 141: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),                // 142: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                     // 143: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                       // 144: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                       // 145: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                          // 146: keysteward.fsm.v1.Loss
-	(*Account)(nil),                       // 147: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),                    // 148: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                          // 149: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),                 // 150: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                         // 151: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                         // 152: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),                   // 153: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),            // 154: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),                // 155: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),               // 156: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),               // 157: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),             // 158: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                      // 159: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                        // 160: keysteward.fsm.v1.Object
-	(*Project)(nil),                       // 161: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),               // 162: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                         // 163: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),             // 164: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),                 // 165: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),                // 166: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),                  // 167: keysteward.fsm.v1.LogicalCloud
-	(*DisputedCloud)(nil),                 // 168: keysteward.fsm.v1.DisputedCloud
-	(*CloudPlan)(nil),                     // 169: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),                 // 170: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                     // 171: keysteward.fsm.v1.CloudUser
-	(*Identities)(nil),                    // 172: keysteward.fsm.v1.Identities
-	(*Identity)(nil),                      // 173: keysteward.fsm.v1.Identity
-	(*Suspension)(nil),                    // 174: keysteward.fsm.v1.Suspension
-	(*PersonMark)(nil),                    // 175: keysteward.fsm.v1.PersonMark
-	(*SetSuspension)(nil),                 // 176: keysteward.fsm.v1.SetSuspension
-	(*UserKey)(nil),                       // 177: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 178: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 179: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 180: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 181: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 182: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 183: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 184: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 185: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 186: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 187: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 188: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 189: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 190: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 191: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 192: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 193: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 194: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 195: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 196: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 197: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 198: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 199: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 200: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 201: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 202: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 203: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 204: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 205: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 206: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 207: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 208: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 209: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 210: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 211: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 212: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 213: google.protobuf.EnumValueOptions
+	(Side)(0),                             // 0: keysteward.fsm.v1.Side
+	(Payment)(0),                          // 1: keysteward.fsm.v1.Payment
+	(KeyState)(0),                         // 2: keysteward.fsm.v1.KeyState
+	(DepositCheck)(0),                     // 3: keysteward.fsm.v1.DepositCheck
+	(AllocationState)(0),                  // 4: keysteward.fsm.v1.AllocationState
+	(DepositState)(0),                     // 5: keysteward.fsm.v1.DepositState
+	(Verdict)(0),                          // 6: keysteward.fsm.v1.Verdict
+	(UserCredential)(0),                   // 7: keysteward.fsm.v1.UserCredential
+	(CloudState)(0),                       // 8: keysteward.fsm.v1.CloudState
+	(CertificateState)(0),                 // 9: keysteward.fsm.v1.CertificateState
+	(UpdateKeyring_Change)(0),             // 10: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),              // 11: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),                 // 12: keysteward.fsm.v1.Observation.Kind
+	(PauseTarget_Scope)(0),                // 13: keysteward.fsm.v1.PauseTarget.Scope
+	(Pause_Cause)(0),                      // 14: keysteward.fsm.v1.Pause.Cause
+	(Pause_Block)(0),                      // 15: keysteward.fsm.v1.Pause.Block
+	(PoolPod_State)(0),                    // 16: keysteward.fsm.v1.PoolPod.State
+	(PoolPod_Work)(0),                     // 17: keysteward.fsm.v1.PoolPod.Work
+	(Proof_Kind)(0),                       // 18: keysteward.fsm.v1.Proof.Kind
+	(Proof_Check)(0),                      // 19: keysteward.fsm.v1.Proof.Check
+	(StakeChange_State)(0),                // 20: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),              // 21: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),                // 22: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0),      // 23: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                         // 24: keysteward.fsm.v1.Batch
+	(*Command)(nil),                       // 25: keysteward.fsm.v1.Command
+	(*AllowExits)(nil),                    // 26: keysteward.fsm.v1.AllowExits
+	(*DropRejectedExit)(nil),              // 27: keysteward.fsm.v1.DropRejectedExit
+	(*PutPool)(nil),                       // 28: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),                    // 29: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                      // 30: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                     // 31: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),                // 32: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),                 // 33: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),                // 34: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),                    // 35: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),              // 36: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),              // 37: keysteward.fsm.v1.DecideSignatures
+	(*Network)(nil),                       // 38: keysteward.fsm.v1.Network
+	(*ObserveGenesis)(nil),                // 39: keysteward.fsm.v1.ObserveGenesis
+	(*SetNetwork)(nil),                    // 40: keysteward.fsm.v1.SetNetwork
+	(*SigningRequest)(nil),                // 41: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                     // 42: keysteward.fsm.v1.KeysOfPod
+	(*ConfirmChain)(nil),                  // 43: keysteward.fsm.v1.ConfirmChain
+	(*ImportHistory)(nil),                 // 44: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),             // 45: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),                    // 46: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                          // 47: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                        // 48: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),                   // 49: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),                   // 50: keysteward.fsm.v1.RevokeToken
+	(*ExtendTokens)(nil),                  // 51: keysteward.fsm.v1.ExtendTokens
+	(*ConfirmToken)(nil),                  // 52: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                     // 53: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),                  // 54: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                          // 55: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                     // 56: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),                  // 57: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),                // 58: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),                 // 59: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                        // 60: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                      // 61: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),                   // 62: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                      // 63: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                       // 64: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),                   // 65: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),                // 66: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),                    // 67: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),                  // 68: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),                   // 69: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),                  // 70: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),                 // 71: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),               // 72: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),                   // 73: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),              // 74: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),                  // 75: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),                   // 76: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),                // 77: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),                  // 78: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),                // 79: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),                    // 80: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),                   // 81: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),                // 82: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),               // 83: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),                   // 84: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                         // 85: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),                  // 86: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),                 // 87: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),                // 88: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),                  // 89: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),                    // 90: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),                    // 91: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),             // 92: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                     // 93: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                     // 94: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                      // 95: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),                 // 96: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),                  // 97: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),                // 98: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),                 // 99: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),                // 100: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),                 // 101: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                      // 102: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                        // 103: keysteward.fsm.v1.Record
+	(*Header)(nil),                        // 104: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                       // 105: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                          // 106: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                        // 107: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                          // 108: keysteward.fsm.v1.Pool
+	(*DisputedPool)(nil),                  // 109: keysteward.fsm.v1.DisputedPool
+	(*LastMove)(nil),                      // 110: keysteward.fsm.v1.LastMove
+	(*CountedExit)(nil),                   // 111: keysteward.fsm.v1.CountedExit
+	(*SubmittedExit)(nil),                 // 112: keysteward.fsm.v1.SubmittedExit
+	(*ObservedCredentials)(nil),           // 113: keysteward.fsm.v1.ObservedCredentials
+	(*PoolSettings)(nil),                  // 114: keysteward.fsm.v1.PoolSettings
+	(*Bidding)(nil),                       // 115: keysteward.fsm.v1.Bidding
+	(*Builder)(nil),                       // 116: keysteward.fsm.v1.Builder
+	(*DepositTerms)(nil),                  // 117: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                         // 118: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                       // 119: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                       // 120: keysteward.fsm.v1.Restore
+	(*Choice)(nil),                        // 121: keysteward.fsm.v1.Choice
+	(*IndexRange)(nil),                    // 122: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 123: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 124: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 125: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 126: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 127: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 128: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 129: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 130: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 131: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 132: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 133: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 134: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 135: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 136: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 137: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 138: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 139: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 140: keysteward.fsm.v1.SigningHistory
+	(*SourceBound)(nil),                   // 141: keysteward.fsm.v1.SourceBound
+	(*SignedBlock)(nil),                   // 142: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 143: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 144: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 145: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 146: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 147: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 148: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 149: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 150: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 151: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 152: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 153: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 154: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 155: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 156: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 157: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 158: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 159: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 160: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 161: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 162: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 163: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 164: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 165: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 166: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 167: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 168: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 169: keysteward.fsm.v1.LogicalCloud
+	(*DisputedCloud)(nil),                 // 170: keysteward.fsm.v1.DisputedCloud
+	(*CloudPlan)(nil),                     // 171: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 172: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 173: keysteward.fsm.v1.CloudUser
+	(*Identities)(nil),                    // 174: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 175: keysteward.fsm.v1.Identity
+	(*Suspension)(nil),                    // 176: keysteward.fsm.v1.Suspension
+	(*PersonMark)(nil),                    // 177: keysteward.fsm.v1.PersonMark
+	(*SetSuspension)(nil),                 // 178: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 179: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 180: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 181: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 182: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 183: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 184: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 185: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 186: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 187: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 188: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 189: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 190: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 191: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 192: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 193: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 194: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 195: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 196: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 197: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 198: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 199: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 200: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 201: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 202: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 203: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 204: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 205: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 206: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 207: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 208: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 209: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 210: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 211: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 212: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 213: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 214: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 215: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	46,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	52,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	53,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	54,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	55,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	56,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	60,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	61,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	62,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	66,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	67,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	68,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	70,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	72,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	74,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	75,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	76,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	77,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	73,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	89,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	92,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	100, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	78,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	80,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	90,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	57,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	58,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	47,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	48,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	49,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	176, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
-	189, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	190, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	191, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	192, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	193, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	195, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	198, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	197, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	63,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	65,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	43,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	44,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	38,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
-	37,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
-	95,  // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	97,  // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	96,  // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	98,  // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	99,  // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	50,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	51,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	34,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	35,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	42,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	41,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
-	84,  // 57: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	85,  // 58: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	81,  // 59: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	88,  // 60: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	86,  // 61: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	87,  // 62: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	156, // 63: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	157, // 64: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	158, // 65: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	94,  // 66: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	166, // 67: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	26,  // 68: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	27,  // 69: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	28,  // 70: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	29,  // 71: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	30,  // 72: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	31,  // 73: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	32,  // 74: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	33,  // 75: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	24,  // 76: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	25,  // 77: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	121, // 78: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	199, // 79: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	112, // 80: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	93,  // 81: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	93,  // 82: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	117, // 83: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	133, // 84: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	39,  // 85: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	36,  // 86: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	140, // 87: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	141, // 88: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	40,  // 89: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	133, // 90: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	138, // 91: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	45,  // 92: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	132, // 93: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	129, // 94: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	8,   // 95: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	59,  // 96: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	133, // 97: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	136, // 98: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	64,  // 99: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	9,   // 100: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	133, // 101: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	136, // 102: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	133, // 103: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	147, // 104: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	69,  // 105: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	145, // 106: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	71,  // 107: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	10,  // 108: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	151, // 109: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	149, // 110: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	145, // 111: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	79,  // 112: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	136, // 113: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	200, // 114: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	200, // 115: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	11,  // 116: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	82,  // 117: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	12,  // 118: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	13,  // 119: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	133, // 120: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	82,  // 121: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	82,  // 122: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	91,  // 123: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	126, // 124: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	93,  // 125: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	128, // 126: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	93,  // 127: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	136, // 128: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	127, // 129: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	102, // 130: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	104, // 131: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	129, // 132: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	131, // 133: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	134, // 134: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	135, // 135: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	137, // 136: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	144, // 137: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	147, // 138: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	150, // 139: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	152, // 140: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	103, // 141: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	132, // 142: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	174, // 143: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	175, // 144: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
-	160, // 145: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	188, // 146: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	123, // 147: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	138, // 148: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	142, // 149: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	143, // 150: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	83,  // 151: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	153, // 152: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	106, // 153: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	115, // 154: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	116, // 155: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	117, // 156: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	108, // 157: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	109, // 158: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	110, // 159: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	111, // 160: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	126, // 161: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	127, // 162: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	36,  // 163: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	124, // 164: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	45,  // 165: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	118, // 166: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	122, // 167: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	105, // 168: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	112, // 169: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	107, // 170: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	112, // 171: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	112, // 172: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	113, // 173: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	114, // 174: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	133, // 175: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	14,  // 176: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	15,  // 177: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	120, // 178: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	119, // 179: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
-	125, // 180: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	130, // 181: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 182: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	133, // 183: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	136, // 184: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	128, // 185: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 186: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	133, // 187: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 188: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	17,  // 189: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	133, // 190: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 191: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	136, // 192: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	140, // 193: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	141, // 194: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	139, // 195: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	133, // 196: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 197: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	145, // 198: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	146, // 199: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	149, // 200: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	148, // 201: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	151, // 202: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	46,  // 203: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	155, // 204: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	18,  // 205: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	145, // 206: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 207: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	154, // 208: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	19,  // 209: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	155, // 210: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	154, // 211: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	145, // 212: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	18,  // 213: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	18,  // 214: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 215: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	161, // 216: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	162, // 217: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	164, // 218: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	167, // 219: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	181, // 220: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	182, // 221: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	183, // 222: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	184, // 223: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	177, // 224: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	185, // 225: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	186, // 226: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	187, // 227: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	159, // 228: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 229: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	163, // 230: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	159, // 231: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	165, // 232: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 233: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	201, // 234: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	165, // 235: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 236: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	159, // 237: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	202, // 238: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	178, // 239: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	203, // 240: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	204, // 241: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	205, // 242: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	172, // 243: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	6,   // 244: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	169, // 245: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	179, // 246: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	180, // 247: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	168, // 248: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	182, // 249: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	183, // 250: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	170, // 251: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	206, // 252: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	171, // 253: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	178, // 254: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	207, // 255: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	208, // 256: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	209, // 257: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	173, // 258: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	210, // 259: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	179, // 260: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	159, // 261: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 262: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 263: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	211, // 264: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	159, // 265: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 266: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 267: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 268: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 269: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	160, // 270: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	160, // 271: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 272: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	192, // 273: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	179, // 274: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	194, // 275: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	194, // 276: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	196, // 277: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 278: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	5,   // 279: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	173, // 280: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	212, // 281: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	213, // 282: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	283, // [283:283] is the sub-list for method output_type
-	283, // [283:283] is the sub-list for method input_type
-	283, // [283:283] is the sub-list for extension type_name
-	281, // [281:283] is the sub-list for extension extendee
+	25,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	48,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	54,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	55,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	56,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	57,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	58,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	62,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	63,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	64,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	68,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	69,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	70,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	72,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	74,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	76,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	77,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	78,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	79,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	75,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	91,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	94,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	102, // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	80,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	82,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	92,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	59,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	60,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	49,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	50,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	51,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
+	178, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	191, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	192, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	193, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	194, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	195, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	197, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	200, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	199, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	65,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	67,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	45,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	46,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	40,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
+	39,  // 45: keysteward.fsm.v1.Command.observe_genesis:type_name -> keysteward.fsm.v1.ObserveGenesis
+	97,  // 46: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	99,  // 47: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	98,  // 48: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	100, // 49: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	101, // 50: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	52,  // 51: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	53,  // 52: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	36,  // 53: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	37,  // 54: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	44,  // 55: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	43,  // 56: keysteward.fsm.v1.Command.confirm_chain:type_name -> keysteward.fsm.v1.ConfirmChain
+	86,  // 57: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	87,  // 58: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	83,  // 59: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	90,  // 60: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	88,  // 61: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	89,  // 62: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	158, // 63: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	159, // 64: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	160, // 65: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	96,  // 66: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	168, // 67: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	28,  // 68: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	29,  // 69: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	30,  // 70: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	31,  // 71: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	32,  // 72: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	33,  // 73: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	34,  // 74: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	35,  // 75: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	26,  // 76: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	27,  // 77: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
+	123, // 78: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	201, // 79: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	114, // 80: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	95,  // 81: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	95,  // 82: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	119, // 83: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	135, // 84: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	41,  // 85: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	38,  // 86: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	142, // 87: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	143, // 88: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	42,  // 89: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	135, // 90: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	140, // 91: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	47,  // 92: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	134, // 93: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	131, // 94: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	10,  // 95: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	61,  // 96: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	135, // 97: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	138, // 98: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	66,  // 99: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	11,  // 100: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	135, // 101: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	138, // 102: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	135, // 103: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	149, // 104: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	71,  // 105: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	147, // 106: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	73,  // 107: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	12,  // 108: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	153, // 109: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	151, // 110: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	147, // 111: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	81,  // 112: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	138, // 113: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	202, // 114: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	202, // 115: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	13,  // 116: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	84,  // 117: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	14,  // 118: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	15,  // 119: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	135, // 120: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	84,  // 121: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	84,  // 122: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	93,  // 123: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	128, // 124: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	95,  // 125: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	130, // 126: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	95,  // 127: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	138, // 128: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	129, // 129: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	104, // 130: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	106, // 131: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	131, // 132: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	133, // 133: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	136, // 134: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	137, // 135: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	139, // 136: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	146, // 137: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	149, // 138: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	152, // 139: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	154, // 140: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	105, // 141: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	134, // 142: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	176, // 143: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	177, // 144: keysteward.fsm.v1.Record.person_mark:type_name -> keysteward.fsm.v1.PersonMark
+	162, // 145: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	190, // 146: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	125, // 147: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	140, // 148: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	144, // 149: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	145, // 150: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	85,  // 151: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	155, // 152: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	108, // 153: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	117, // 154: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	118, // 155: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	119, // 156: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	110, // 157: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	111, // 158: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	112, // 159: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	113, // 160: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	128, // 161: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	129, // 162: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	38,  // 163: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	126, // 164: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	47,  // 165: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	120, // 166: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	124, // 167: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	107, // 168: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	114, // 169: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	109, // 170: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	114, // 171: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	114, // 172: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	115, // 173: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	116, // 174: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	135, // 175: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 176: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	17,  // 177: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	122, // 178: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	121, // 179: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	127, // 180: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	132, // 181: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	2,   // 182: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	135, // 183: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	138, // 184: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	130, // 185: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	3,   // 186: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	135, // 187: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	18,  // 188: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	19,  // 189: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	135, // 190: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	4,   // 191: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	138, // 192: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	142, // 193: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	143, // 194: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	141, // 195: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
+	135, // 196: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	5,   // 197: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	147, // 198: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	148, // 199: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	151, // 200: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	150, // 201: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	153, // 202: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	48,  // 203: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	157, // 204: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	20,  // 205: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	147, // 206: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	6,   // 207: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	156, // 208: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	21,  // 209: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	157, // 210: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	156, // 211: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	147, // 212: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	20,  // 213: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	20,  // 214: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	6,   // 215: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	163, // 216: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	164, // 217: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	166, // 218: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	169, // 219: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	183, // 220: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	184, // 221: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	185, // 222: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	186, // 223: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	179, // 224: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	187, // 225: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	188, // 226: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	189, // 227: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	161, // 228: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 229: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	165, // 230: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	161, // 231: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	167, // 232: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 233: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	203, // 234: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	167, // 235: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 236: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	161, // 237: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	204, // 238: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	180, // 239: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	205, // 240: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	206, // 241: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	207, // 242: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	174, // 243: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	8,   // 244: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	171, // 245: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	181, // 246: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	182, // 247: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	170, // 248: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	184, // 249: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	185, // 250: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	172, // 251: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	208, // 252: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	173, // 253: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	180, // 254: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	209, // 255: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	210, // 256: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	211, // 257: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	175, // 258: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	212, // 259: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	181, // 260: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	161, // 261: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 262: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 263: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	213, // 264: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	161, // 265: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 266: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 267: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 268: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	9,   // 269: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	162, // 270: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	162, // 271: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	22,  // 272: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	194, // 273: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	181, // 274: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	196, // 275: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	196, // 276: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	198, // 277: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	23,  // 278: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	7,   // 279: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	175, // 280: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	214, // 281: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	214, // 282: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	214, // 283: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	215, // 284: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 285: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 286: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	287, // [287:287] is the sub-list for method output_type
+	287, // [287:287] is the sub-list for method input_type
+	285, // [285:287] is the sub-list for extension type_name
+	281, // [281:285] is the sub-list for extension extendee
 	0,   // [0:281] is the sub-list for field type_name
 }
 
@@ -19711,9 +19910,9 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      22,
+			NumEnums:      24,
 			NumMessages:   190,
-			NumExtensions: 2,
+			NumExtensions: 4,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_fsmpb_fsm_proto_goTypes,
