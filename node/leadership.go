@@ -17,10 +17,30 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// followLeadership calls start each time that this node becomes the leader. start returns a function, end, which must stop
-// the leader's work and wait for it. followLeadership calls end for every value that arrives on the channel, even for true:
-// two true values in a row mean that leadership was lost and regained.
-func followLeadership(ctx context.Context, leading <-chan bool, start func(context.Context) (end func())) {
+// This file turns Raft's notices of won and lost leadership into leadership sessions ([Session]).
+// After an election, the node takes these steps:
+//
+//  1. It applies all earlier log entries, and waits until it may lead ([Node.awaitEligible]).
+//  2. It commits a BeginSession command. The term of that entry is the session's number.
+//  3. It runs the session until leadership ends. If a backup is restored before that, it ends the
+//     session and returns to step 2.
+//
+// These invariants hold:
+//
+//   - A node has at most one session. The next one begins only when the previous one accepts no
+//     more proposals.
+//   - A session that does not end in time stops the node ([Node.isStuck]). So does a new leader
+//     that keeps its leadership, but cannot commit ([Node.commit]).
+
+// followLeadership calls start each time that this node becomes the leader. start returns a
+// function, end, which must stop the leader's work and wait for it. followLeadership calls end for
+// every value that arrives on the channel, even for true: two true values in a row mean that
+// leadership was lost and regained.
+func followLeadership(
+	ctx context.Context,
+	leading <-chan bool,
+	start func(context.Context) (end func()),
+) {
 	end := func() {}
 	defer func() { end() }()
 	for {
@@ -42,11 +62,12 @@ var errStuck = errors.New("controller does not stop")
 // stuckChecks is the number of steps in which isStuck waits.
 const stuckChecks = 20
 
-// isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout. Slow work is not stuck, so
-// time in which this node lacks processor time does not count, and a pause of the process counts as one step.
+// isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout.
+// Slow work is not stuck, so time in which this node lacks processor time does not count, and a
+// pause of the process counts as one step.
 //
-// The timeout restarts while the node applies entries that were committed before the call. A leader's own entry is answered only
-// after them, and after a restart they can be the whole log.
+// The timeout restarts while the node applies entries that were committed before the call. A
+// leader's own entry is answered only after them, and after a restart they can be the whole log.
 func (n *Node) isStuck(stopped <-chan struct{}) bool {
 	committed := n.raft.CommitIndex()
 	for checks := 0; checks < stuckChecks; {
@@ -66,7 +87,8 @@ func (n *Node) isStuck(stopped <-chan struct{}) bool {
 	return true
 }
 
-// startLeadership starts the leader's work in the background. The returned function stops that work and waits for it.
+// startLeadership starts the leader's work in the background. The returned function stops that work
+// and waits for it.
 func (n *Node) startLeadership(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -84,7 +106,8 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 	return func() {
 		cancel()
 		if n.isStuck(done) {
-			// Stop the node. Raft could elect it again, but it cannot open a new session while the old one is stuck.
+			// Stop the node. Raft could elect it again, but it cannot open a new session while the
+			// old one is stuck.
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 		<-done
@@ -102,22 +125,25 @@ func (n *Node) runLeadership(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// Followers learn that the session's first entry is committed when they receive the next entry. This barrier is that next
-		// entry. Without it, they would learn of the commit up to 80 ms later.
+		// Followers learn that the session's first entry is committed when they receive the next
+		// entry. This barrier is that next entry. Without it, they would learn of the commit up to
+		// 80 ms later.
 		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
 		n.runSession(ctx, term)
 		if ctx.Err() == nil {
-			n.log.Warn("restarting leadership session after restore", "restore", n.View().Meta().GetRestore().GetNumber())
+			n.log.Warn("restarting leadership session after restore",
+				"restore", n.View().Meta().GetRestore().GetNumber())
 		}
 		n.log.Info("leadership session ended", "session", term, "node", n.ID())
 	}
 	return nil
 }
 
-// runSession runs a session until leadership ends or a backup is restored. A restore ends the session because it invalidates
-// decisions that were based on the old state. runSession returns only when the session accepts no more proposals, so
-// its proposals precede the next session in the log.
+// runSession runs a session until leadership ends or a backup is restored. A restore ends the
+// session because it invalidates decisions that were based on the old state. runSession returns
+// only when the session accepts no more proposals, so its proposals precede the next session in the
+// log.
 func (n *Node) runSession(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -138,16 +164,20 @@ func (n *Node) runSession(ctx context.Context, term uint64) {
 	newSession(n, term).run(ctx)
 }
 
-// beginSession commits the log entry that begins a session. It returns the session's number, which is that entry's term.
+// beginSession commits the log entry that begins a session. It returns the session's number, which
+// is that entry's term.
 func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	clusterID := make([]byte, 16)
 	_, _ = rand.Read(clusterID) // Read never fails.
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{
-		Version: fsm.CommandVersion, WallMs: n.wallClock.Timestamp().UnixMilli(),
+	begin := &fsmpb.Command{
+		Version: fsm.CommandVersion,
+		WallMs:  n.wallClock.Timestamp().UnixMilli(),
 		Body: fsmpb.BodyOf(&fsmpb.BeginSession{
-			NodeId: n.ID(), NewClusterId: hex.EncodeToString(clusterID),
+			NodeId:       n.ID(),
+			NewClusterId: hex.EncodeToString(clusterID),
 		}),
-	}}})
+	}
+	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{begin}})
 	if err != nil {
 		return 0, fmt.Errorf("encode session: %w", err)
 	}
@@ -160,7 +190,8 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 		var ok bool
 		term, ok = results[0].Value.(uint64)
 		if !ok || term == 0 {
-			return fmt.Errorf("expected a session number, got %T: %w", results[0].Value, errors.Join(results[0].Err()))
+			return fmt.Errorf("expected a session number, got %T: %w",
+				results[0].Value, errors.Join(results[0].Err()))
 		}
 		return nil
 	})
@@ -194,8 +225,9 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 	}
 }
 
-// cannotCommit reports whether an error can mean that a leader is unable to commit. Errors about lost leadership do not
-// count, because a healthy leader also gets such errors after its process was paused.
+// cannotCommit reports whether an error can mean that a leader is unable to commit. Errors about
+// lost leadership do not count, because a healthy leader also gets such errors after its process
+// was paused.
 func cannotCommit(err error) bool {
 	return !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipLost) &&
 		!errors.Is(err, fsm.Refused(fsm.StaleSession))

@@ -13,8 +13,18 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// replica applies the committed log to the state machine. An entry that cannot be applied stops the node. No later entry is
-// applied and no snapshot is taken, because this node's state would differ from the other members' state permanently.
+// This file connects hashicorp/raft to the state machine, which knows nothing of Raft. [replica]
+// passes committed entries and snapshots to it, and tracks how far the log is applied. These
+// invariants hold:
+//
+//   - Raft never calls ApplyBatch, Snapshot and Restore concurrently. Other goroutines read the
+//     progress from atomic fields.
+//   - A snapshot is written from an immutable view, so entries are applied while it is written.
+//   - Once the replica is broken, it refuses every further command, snapshot and restore.
+
+// replica applies the committed log to the state machine. An entry that cannot be applied stops the
+// node. No later entry is applied and no snapshot is taken, because this node's state would differ
+// from the other members' state permanently.
 type replica struct {
 	// begun is signaled after a log entry that begins a leadership session was applied.
 	begun   chan struct{}
@@ -23,15 +33,15 @@ type replica struct {
 	metrics *metrics
 	cost    *replayCost
 	dataDir string
-	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not stop the node, because Raft
-	// then tries an older one.
+	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not
+	// stop the node, because Raft then tries an older one.
 	live   atomic.Bool
 	broken atomic.Bool
-	// members is the index of the newest committed configuration. It is 0 if no configuration entry was applied since the node
-	// started or last restored a snapshot.
+	// members is the index of the newest committed configuration. It is 0 if no configuration entry
+	// was applied since the node started or last restored a snapshot.
 	members atomic.Uint64
-	// applied is a lower bound: all log entries up to this index have been applied. advanced wakes one waiting goroutine when
-	// applied grows.
+	// applied is a lower bound: all log entries up to this index have been applied. advanced wakes
+	// one waiting goroutine when applied grows.
 	applied  atomic.Uint64
 	advanced chan struct{}
 	// advancedAt is when an entry was last applied, or else when the node was opened.
@@ -55,7 +65,8 @@ func (r *replica) Apply(l *raft.Log) any {
 	began := time.Now()
 	results, err := r.machine.Apply(l.Index, l.Term, failpoint.Entry(l.Data))
 	if errors.Is(err, fsm.ErrDiverged) {
-		err = fmt.Errorf("%w; keep its data folder for analysis and start the node with an empty one: docs/runbook.md#a-node-differs", err)
+		err = fmt.Errorf("%w; keep its data folder for analysis and start the node with an "+
+			"empty one: docs/runbook.md#a-node-differs", err)
 	}
 	if err != nil {
 		r.breakDown(err)
@@ -107,7 +118,12 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	covered := r.cost.soFar()
 	written := func(took time.Duration) { r.cost.noteSnapshot(covered, took) }
-	return snapshot{view: r.machine.View(), metrics: r.metrics, dataDir: r.dataDir, written: written}, nil
+	return snapshot{
+		view:    r.machine.View(),
+		metrics: r.metrics,
+		dataDir: r.dataDir,
+		written: written,
+	}, nil
 }
 
 // Restore implements raft.FSM.

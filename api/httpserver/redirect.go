@@ -9,15 +9,27 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
+// This file decides whether this node may answer a request, and sends the caller to the leader if
+// it may not. Each route declares who serves it ([servedBy]). These rules apply:
+//
+//  1. A follower runs no OnLeader route. A linearizable read gets its view only after a read
+//     barrier, which only the leader passes.
+//  2. A redirect goes to the API address that the leader has announced. Only the path and the query
+//     come from the request, so a caller cannot choose the host.
+//  3. If the leader is unknown, has announced no address, or is this node itself, the caller gets a
+//     "no leader" problem instead of a redirect.
+
 // servedBy selects the node that answers a route, and the state that it uses.
 type servedBy int
 
 const (
 	// OnLeader routes run on the leader. They make changes, or read data that only the leader has.
 	OnLeader servedBy = iota + 1
-	// Reads marks routes whose reads are linearizable by default. The caller can ask for a stale read instead.
+	// Reads marks routes whose reads are linearizable by default. The caller can ask for a stale
+	// read instead.
 	Reads
-	// StaleReads routes answer from possibly stale state by default. The caller can ask for a linearizable read instead.
+	// StaleReads routes answer from possibly stale state by default. The caller can ask for a
+	// linearizable read instead.
 	StaleReads
 	// LocalState routes run on any node, and use that node's own state.
 	LocalState
@@ -25,8 +37,9 @@ const (
 	WithoutState
 )
 
-// prepareRead checks that this node can answer the request, and sets c.View if the route reads the state. If only the leader can
-// answer, a follower gets [node.ErrNotLeader]. The caller is then redirected, unless the request is forwarded (forward.go).
+// prepareRead checks that this node can answer the request, and sets c.View if the route reads the
+// state. If only the leader can answer, a follower gets [node.ErrNotLeader]. The caller is then
+// redirected, unless the request is forwarded (forward.go).
 func (c *Call) prepareRead(by servedBy) error {
 	switch by {
 	case OnLeader:
@@ -47,8 +60,8 @@ func (c *Call) prepareRead(by servedBy) error {
 	return errors.New("route without servedBy")
 }
 
-// leads reports whether this node is the leader. During an election it waits for the result, which is faster than making the
-// client retry.
+// leads reports whether this node is the leader. During an election it waits for the result, which
+// is faster than making the client retry.
 func (c *Call) leads() bool {
 	if c.Node().Leads() {
 		return true
@@ -57,19 +70,23 @@ func (c *Call) leads() bool {
 	return c.Node().Leads()
 }
 
-// redirectToLeader returns a redirect to the leader (HTTP 307), or a "no leader" problem if no leader is ready.
+// redirectToLeader returns a redirect to the leader (HTTP 307), or a "no leader" problem if no
+// leader is ready.
 func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
 	st := s.cfg.Node.Status()
 	switch {
 	case st.LeaderID == "" && st.ElectedID != "" && !st.IsLeader:
-		return problem.New(problem.NoLeader, "node %s was elected but has no leadership session: see its /readyz", st.ElectedID)
+		return problem.New(problem.NoLeader,
+			"node %s was elected but has no leadership session: see its /readyz", st.ElectedID)
 	case st.IsLeader || st.LeaderID == "" || st.LeaderID == st.NodeID:
 		return problem.New(problem.NoLeader, "no leader is ready")
 	case st.LeaderAPI == "":
-		return problem.New(problem.NoLeader, "leader %s has not announced its API address yet", st.LeaderID)
+		return problem.New(problem.NoLeader,
+			"leader %s has not announced its API address yet", st.LeaderID)
 	}
-	p := problem.New(problem.NotLeader, "the leader is node %s: repeat the request at the URL in Location, "+
-		"or avoid the redirect with the header %s: true", st.LeaderID, wire.ForwardHeader)
+	p := problem.New(problem.NotLeader,
+		"the leader is node %s: repeat the request at the URL in Location, "+
+			"or avoid the redirect with the header %s: true", st.LeaderID, wire.ForwardHeader)
 	p.Location = st.LeaderAPI + r.URL.RequestURI()
 	return p
 }

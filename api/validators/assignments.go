@@ -10,20 +10,38 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
+// This file serves /assignments, the list of which pod has which public keys. It only reads. These
+// rules apply:
+//
+//  1. The caller sees only the pods that it may read ([reading.holdings]). A search gets no others
+//     to select from.
+//  2. The plain text lists the keys that a pod holds, or that it has as its share of a shared pool.
+//     It leaves out keys in quarantine.
+//  3. The format depends on the Accept header, and a cache must revalidate the answer.
+
 // WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
-func WantsHTML(r *http.Request) bool { return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType }
+func WantsHTML(r *http.Request) bool {
+	return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType
+}
 
 // Assignments lists which pod holds which public key, as plain text or JSON.
 func Assignments(c *httpserver.Call) (httpserver.Answer, error) {
-	return SearchAssignments(c, func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all })
+	everything := func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all }
+	return SearchAssignments(c, everything)
 }
 
-// SearchAssignments is like [Assignments], but lists only what search selects from all that the caller may read.
-func SearchAssignments(c *httpserver.Call, search func(iter.Seq[shares.Holding]) iter.Seq[shares.Holding]) (httpserver.Answer, error) {
+// SearchAssignments is like [Assignments], but lists only what search selects from all that the
+// caller may read.
+func SearchAssignments(
+	c *httpserver.Call,
+	search func(iter.Seq[shares.Holding]) iter.Seq[shares.Holding],
+) (httpserver.Answer, error) {
 	return ofKnownPool(func(c *httpserver.Call) (httpserver.Answer, error) {
 		r := reading{c}
 		found := search(r.holdings())
-		a := httpserver.Stream(httpserver.TextType, func(w io.Writer) error { return writeLines(w, found) })
+		a := httpserver.Stream(httpserver.TextType, func(w io.Writer) error {
+			return writeLines(w, found)
+		})
 		if negotiate(c.Request().Header.Get("Accept")) == httpserver.JSONType {
 			a = r.streamJSON(found)
 		}
@@ -32,9 +50,9 @@ func SearchAssignments(c *httpserver.Call, search func(iter.Seq[shares.Holding])
 	})(c)
 }
 
-// writeLines writes a line "pod=0xpubkey" for every key that a pod serves. The pod's name is prefixed with its namespace,
-// except in the namespace "default". The prefix does not depend on other pods, so a line stays the same when pods come and
-// go.
+// writeLines writes a line "pod=0xpubkey" for every key that a pod serves. The pod's name is
+// prefixed with its namespace, except in the namespace "default". The prefix does not depend on
+// other pods, so a line stays the same when pods come and go.
 func writeLines(w io.Writer, holdings iter.Seq[shares.Holding]) error {
 	for h := range holdings {
 		if !h.Serves() {

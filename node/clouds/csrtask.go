@@ -20,32 +20,49 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends in any of them as soon as the
-// CSR is issued, denied, failed, deleted or replaced (see [csrTask.conclude]). If an earlier attempt has recorded the approval,
-// the task skips csrApproved. The last two states are alternatives.
+// This file gets a logical cloud's user certificate signed in one Kubernetes cluster. The leader
+// records the name of a CertificateSigningRequest (CSR), creates and approves the CSR, and stores
+// the certificate. These invariants let a new leader continue after any step:
+//
+//   - The CSR's name is committed before the CSR is created. So a new leader finds the same CSR
+//     instead of creating a second one.
+//   - A CSR whose UID is recorded is not created again. If it was deleted, it is recorded as lost,
+//     and a later attempt records a new one.
+//   - A CSR is approved only after [certificate.Approve] has compared it with the committed
+//     request.
+
+// csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends
+// in any of them as soon as the CSR is issued, denied, failed, deleted or replaced (see
+// [csrTask.conclude]). If an earlier attempt has recorded the approval, the task skips csrApproved.
+// The last two states are alternatives.
 //
 // Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
 type csrState int
 
 const (
-	// csrRecorded means that the CSR's name is in the replicated state. The task creates and approves the CSR.
+	// csrRecorded means that the CSR's name is in the replicated state. The task creates and
+	// approves the CSR.
 	csrRecorded csrState = iota
-	// csrApproved means that only Kubernetes knows of the approval. After [approvedAfter], the task records it.
+	// csrApproved means that only Kubernetes knows of the approval. After [approvedAfter], the task
+	// records it.
 	csrApproved
-	// csrAwaited means that the approval is in the replicated state. After SilentAfter, the task reports the delay.
+	// csrAwaited means that the approval is in the replicated state. After SilentAfter, the task
+	// reports the delay.
 	csrAwaited
-	// csrOverdue means that the user has no certificate, and the signer is silent. After FailAfter, the CSR has failed.
+	// csrOverdue means that the user has no certificate, and the signer is silent. After FailAfter,
+	// the CSR has failed.
 	csrOverdue
-	// csrRenewalOverdue replaces csrOverdue if the user still has a certificate. It has no time limit, because a failed renewal
-	// would not be tried again until an operator intervenes.
+	// csrRenewalOverdue replaces csrOverdue if the user still has a certificate. It has no time
+	// limit, because a failed renewal would not be tried again until an operator intervenes.
 	csrRenewalOverdue
 )
 
 const (
-	// approvedAfter is how long to wait for a certificate before recording in the replicated state that its CSR is approved.
-	// If the certificate arrives sooner, that Raft command is not needed.
+	// approvedAfter is how long to wait for a certificate before recording in the replicated state
+	// that its CSR is approved. If the certificate arrives sooner, that Raft command is not needed.
 	approvedAfter = 150 * time.Millisecond
-	// approvals is the maximum number of attempts to approve a CSR if the attempts fail with conflicts.
+	// approvals is the maximum number of attempts to approve a CSR if the attempts fail with
+	// conflicts.
 	approvals = 5
 )
 
@@ -59,7 +76,8 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 		}
 		var err error
 		switch row.GetState() {
-		case fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED, fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
+		case fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED,
+			fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
 			err = t.obtain(ctx, c, view, row, cloud)
 		default:
 			err = t.record(ctx, view, row)
@@ -71,10 +89,14 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 	return ctx.Err()
 }
 
-// record stores the name of the next CSR in the replicated state. This happens before the CSR is created in Kubernetes.
+// record stores the name of the next CSR in the replicated state. This happens before the CSR is
+// created in Kubernetes.
 func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller(), Body: fsmpb.BodyOf(&fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)}}),
+		Caller: controllerCaller(),
+		Body: fsmpb.BodyOf(&fsmpb.RequestCertificates{
+			Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)},
+		}),
 	})
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.StaleGeneration)) {
 		return fmt.Errorf("record certificate request: %w", err)
@@ -82,7 +104,8 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 	return nil
 }
 
-// csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the replicated state.
+// csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the
+// replicated state.
 type csrTask struct {
 	*task
 	c        *connection // c is nil if the cluster is reached through rsync.
@@ -94,9 +117,15 @@ type csrTask struct {
 	priority *csrPriority
 }
 
-// obtain submits a CSR whose name is already in the replicated state. It then waits until the certificate is issued, or
-// until the CSR fails or disappears.
-func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) error {
+// obtain submits a CSR whose name is already in the replicated state. It then waits until the
+// certificate is issued, or until the CSR fails or disappears.
+func (t *task) obtain(
+	ctx context.Context,
+	c *connection,
+	view *fsm.View,
+	row *fsmpb.Certificate,
+	cloud *fsmpb.LogicalCloud,
+) error {
 	if err := t.worker.unwatched(); err != nil {
 		return err
 	}
@@ -105,8 +134,14 @@ func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *f
 	changed, stop := c.csrs.subscribe(row.GetRequestName())
 	defer stop()
 	r := &csrTask{
-		task: t, c: c, row: row, cloud: cloud, changed: changed, state: csrRecorded, priority: priority,
-		wanted: wantedRequest(view, row, cloud),
+		task:     t,
+		c:        c,
+		row:      row,
+		cloud:    cloud,
+		changed:  changed,
+		state:    csrRecorded,
+		priority: priority,
+		wanted:   wantedRequest(view, row, cloud),
 	}
 	if failpoint.Enabled {
 		failpoint.Reach(PointRequestRecorded)
@@ -121,15 +156,25 @@ func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *f
 	return r.follow(ctx, got)
 }
 
-func wantedRequest(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) certificate.Wanted {
+func wantedRequest(
+	view *fsm.View,
+	row *fsmpb.Certificate,
+	cloud *fsmpb.LogicalCloud,
+) certificate.Wanted {
 	return certificate.Wanted{
-		Name: row.GetRequestName(), UID: types.UID(row.GetRequestUid()), Owner: owner(view, row),
-		Request: cloud.GetKey().GetRequest(), CommonName: cloud.GetKey().GetCommonName(), SPKI: cloud.GetKey().GetPublicKey(),
-		ExpirationSeconds: int32(cloud.GetExpirationSeconds()), //nolint:gosec // bounded by the API to ten years
+		Name:       row.GetRequestName(),
+		UID:        types.UID(row.GetRequestUid()),
+		Owner:      owner(view, row),
+		Request:    cloud.GetKey().GetRequest(),
+		CommonName: cloud.GetKey().GetCommonName(),
+		SPKI:       cloud.GetKey().GetPublicKey(),
+		//nolint:gosec // bounded by the API to ten years
+		ExpirationSeconds: int32(cloud.GetExpirationSeconds()),
 	}
 }
 
-// submit creates and approves the CSR, unless an earlier attempt did. The returned CSR is never pending approval.
+// submit creates and approves the CSR, unless an earlier attempt did. The returned CSR is never
+// pending approval.
 func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	release, err := acquire(ctx, r.worker.requests)
 	if err != nil {
@@ -153,17 +198,19 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 			got, err = r.get(ctx)
 		}
 	}
-	return nil, reasonErrorf(CodePendingApproval, "CSR %s keeps changing during approval", r.wanted.Name)
+	return nil, reasonErrorf(CodePendingApproval,
+		"CSR %s keeps changing during approval", r.wanted.Name)
 }
 
-// find creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has a UID for the CSR, the
-// CSR was created earlier, and find never creates it again.
+// find creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has
+// a UID for the CSR, the CSR was created earlier, and find never creates it again.
 func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		return r.latest(ctx)
 	}
 	asking, span := r.startSpan(ctx, "certificate request created")
-	got, err := r.c.requests.Create(asking, certificate.Object(r.wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
+	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
+	got, err := r.c.requests.Create(asking, certificate.Object(r.wanted), options)
 	tracing.End(span, err, "not created")
 	if apierrors.IsAlreadyExists(err) {
 		return r.get(ctx)
@@ -186,7 +233,10 @@ func (r *csrTask) latest(ctx context.Context) (*certificates.CertificateSigningR
 func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	got, err := r.c.requests.Get(ctx, r.wanted.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil, r.fail(ctx, reason{CodeRequestGone, "CSR " + r.wanted.Name + " was deleted: creating another one"})
+		return nil, r.fail(ctx, reason{
+			CodeRequestGone,
+			"CSR " + r.wanted.Name + " was deleted: creating another one",
+		})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get CSR %s: %w", r.wanted.Name, err)
@@ -194,7 +244,8 @@ func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequ
 	return got, nil
 }
 
-// approve approves the CSR in Kubernetes, but only if it exactly matches the request in the replicated state.
+// approve approves the CSR in Kubernetes, but only if it exactly matches the request in the
+// replicated state.
 func (r *csrTask) approve(
 	ctx context.Context, got *certificates.CertificateSigningRequest,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -203,7 +254,8 @@ func (r *csrTask) approve(
 	}
 	next := certificate.Approval(got, r.worker.cfg.Now())
 	asking, span := r.startSpan(ctx, "certificate request approved")
-	done, err := r.c.requests.UpdateApproval(asking, next.Name, next, metav1.UpdateOptions{FieldManager: certificate.FieldManager})
+	options := metav1.UpdateOptions{FieldManager: certificate.FieldManager}
+	done, err := r.c.requests.UpdateApproval(asking, next.Name, next, options)
 	tracing.End(span, err, "not approved")
 	switch {
 	case apierrors.IsConflict(err):
@@ -213,10 +265,13 @@ func (r *csrTask) approve(
 	case apierrors.IsForbidden(err):
 		why := reason{
 			CodeForbidden,
-			"the registered credentials cannot approve certificates: allow update on certificatesigningrequests/approval" +
-				" and approve on signers named " + certificate.Signer + " (certificates.k8s.io): " + explain(err).detail,
+			"the registered credentials cannot approve certificates:" +
+				" allow update on certificatesigningrequests/approval" +
+				" and approve on signers named " + certificate.Signer +
+				" (certificates.k8s.io): " + explain(err).detail,
 		}
-		return nil, errors.Join(&reasonError{why, err}, r.report(ctx, got, fsmpb.CertificateObservation_KIND_REQUESTED, why))
+		reportErr := r.report(ctx, got, fsmpb.CertificateObservation_KIND_REQUESTED, why)
+		return nil, errors.Join(&reasonError{why, err}, reportErr)
 	case err != nil:
 		return nil, fmt.Errorf("approve CSR %s: %w", r.wanted.Name, err)
 	}
@@ -228,7 +283,10 @@ func (r *csrTask) approve(
 }
 
 // follow waits for the result of an approved CSR.
-func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigningRequest) (err error) {
+func (r *csrTask) follow(
+	ctx context.Context,
+	got *certificates.CertificateSigningRequest,
+) (err error) {
 	r.setReason(reason{})
 	r.state = csrApproved
 	if r.row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
@@ -255,7 +313,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 	return err
 }
 
-// timeLeft returns how long the task still waits in its state, when it has waited so long since the approval.
+// timeLeft returns how long the task still waits in its state, when it has waited so long since the
+// approval.
 func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
 	switch r.state {
 	case csrApproved:
@@ -269,7 +328,8 @@ func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
 	}
 }
 
-// advance leaves a state whose time is up. An overdue CSR is read from the API server instead, in case the watch has missed it.
+// advance leaves a state whose time is up. An overdue CSR is read from the API server instead, in
+// case the watch has missed it.
 func (r *csrTask) advance(
 	ctx context.Context, got *certificates.CertificateSigningRequest,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -282,15 +342,23 @@ func (r *csrTask) advance(
 		if r.row.GetPem() != "" {
 			r.state = csrRenewalOverdue
 		}
-		r.setReason(reason{CodeSignerSilent, "CSR " + r.wanted.Name + " is approved, but signer " + certificate.Signer + " has not responded"})
+		r.setReason(reason{
+			CodeSignerSilent,
+			"CSR " + r.wanted.Name + " is approved, but signer " + certificate.Signer +
+				" has not responded",
+		})
 		return got, nil
 	default:
 		return r.get(ctx)
 	}
 }
 
-// conclude checks whether the CSR has reached a final state. If so, it records the outcome and sets decided.
-func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSigningRequest) (decided bool, err error) {
+// conclude checks whether the CSR has reached a final state. If so, it records the outcome and sets
+// decided.
+func (r *csrTask) conclude(
+	ctx context.Context,
+	got *certificates.CertificateSigningRequest,
+) (decided bool, err error) {
 	if got == nil {
 		return false, nil
 	}
@@ -298,26 +366,34 @@ func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSig
 	case certificate.StateIssued:
 		return true, r.store(ctx, got)
 	case certificate.StateDenied:
-		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_DENIED, reason{CodeDenied, why})
+		denied := reason{CodeDenied, why}
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_DENIED, denied)
 	case certificate.StateFailed:
-		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
+		failed := reason{CodeFailed, why}
+		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, failed)
 	case certificate.StateForeign:
 		return true, r.fail(ctx, reason{CodeForeignRequest, why})
 	case certificate.StatePending, certificate.StateApproved:
-		// Keep waiting. An approved CSR can still appear as pending, because the watch may lag behind the last read.
+		// Keep waiting. An approved CSR can still appear as pending, because the watch may lag
+		// behind the last read.
 	}
 	return false, nil
 }
 
 func (r *csrTask) neverSigned() reason {
-	return reason{CodeSignerSilent, fmt.Sprintf("signer %s issued no certificate within %s; some distributions, such as EKS, never do:"+
-		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider,
-		r.worker.key.name)}
+	detail := fmt.Sprintf("signer %s issued no certificate within %s;"+
+		" some distributions, such as EKS, never do:"+
+		" to use tokens there, run keysteward clouds clusters check %s %s",
+		certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider, r.worker.key.name)
+	return reason{CodeSignerSilent, detail}
 }
 
 // report records the progress or the outcome of the CSR in the replicated state.
 func (r *csrTask) report(
-	ctx context.Context, got *certificates.CertificateSigningRequest, kind fsmpb.CertificateObservation_Kind, why reason,
+	ctx context.Context,
+	got *certificates.CertificateSigningRequest,
+	kind fsmpb.CertificateObservation_Kind,
+	why reason,
 ) error {
 	if r.wanted.UID == "" {
 		r.wanted.UID = got.UID
@@ -327,9 +403,11 @@ func (r *csrTask) report(
 	return r.worker.observer.observe(ctx, o)
 }
 
-// fail records that the CSR cannot succeed. It returns an error, so that the task backs off and then creates another CSR.
+// fail records that the CSR cannot succeed. It returns an error, so that the task backs off and
+// then creates another CSR.
 func (r *csrTask) fail(ctx context.Context, why reason) error {
-	r.worker.log.Warn("CSR failed", r.logAttrs("request", r.wanted.Name, "code", why.code, "reason", why.detail)...)
+	r.worker.log.Warn("CSR failed",
+		r.logAttrs("request", r.wanted.Name, "code", why.code, "reason", why.detail)...)
 	if why.code == CodeForeignRequest {
 		r.worker.controller.metrics.foreign.Inc()
 	}

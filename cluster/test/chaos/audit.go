@@ -18,6 +18,19 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/ledger"
 )
 
+// This file judges a run of the chaos test, after the faults are healed and the clients have
+// stopped. It compares independent records:
+//
+//  1. The nodes' states must agree with each other, with the chain and, if the run has one, with
+//     Kubernetes. No key may have two holders.
+//  2. The Raft logs on the nodes' disks must agree, and a replay of one must give the state that
+//     the nodes reported.
+//  3. The clients' history must be linearizable, and must have no slashable signatures and no
+//     response with status 500.
+//
+// A missed time limit is a violation only if the machine was not overloaded. Otherwise the
+// [referee] notes a doubt, and the run does not pass either.
+
 const (
 	// settleTime is the limit until nothing is pending.
 	settleTime = 90 * time.Second
@@ -31,7 +44,13 @@ var errUnsettled = overdue("nodes and chain do not become consistent")
 
 // audit returns all violations after the clients have stopped. Patience limits the wait for pending
 // deposits.
-func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *workload, patience time.Duration) ([]string, error) {
+func (p program) audit(
+	ctx context.Context,
+	out io.Writer,
+	s *testCluster,
+	w *workload,
+	patience time.Duration,
+) ([]string, error) {
 	ofNodes, err := s.auditNodes(ctx, out, w, patience)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -46,19 +65,33 @@ func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *wo
 // auditClients checks what the clients have observed. It needs no running node.
 func (w *workload) auditClients() []string {
 	ops := w.rec.Ops()
-	illegal, decided := history.Linearizable(ops, linearizabilityTime, filepath.Join(w.cluster.dir, "history.html"))
+	page := filepath.Join(w.cluster.dir, "history.html")
+	illegal, decided := history.Linearizable(ops, linearizabilityTime, page)
 	if !decided {
-		w.cluster.referee.doubt(fmt.Sprintf("no result within %v for the linearizability of %d operations", linearizabilityTime, len(ops)))
+		w.cluster.referee.doubt(fmt.Sprintf(
+			"no result within %v for the linearizability of %d operations",
+			linearizabilityTime, len(ops)))
 	}
-	found := slices.Concat(w.signing.Found(), w.validators.violations(w.signing, w.rec.Now()), history.CheckReads(ops), illegal)
+	found := slices.Concat(
+		w.signing.Found(),
+		w.validators.violations(w.signing, w.rec.Now()),
+		history.CheckReads(ops),
+		illegal,
+	)
 	if n := w.seen.internal.Load(); n > 0 {
 		found = append(found, fmt.Sprintf("%d responses had status 500", n))
 	}
 	return found
 }
 
-// auditNodes compares the nodes with the chain and with Kubernetes. Then it stops them, and checks their logs.
-func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload, patience time.Duration) ([]string, error) {
+// auditNodes compares the nodes with the chain and with Kubernetes. Then it stops them, and checks
+// their logs.
+func (s *testCluster) auditNodes(
+	ctx context.Context,
+	out io.Writer,
+	w *workload,
+	patience time.Duration,
+) ([]string, error) {
 	worked, err := s.appliedByAll(ctx)
 	if err != nil {
 		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
@@ -69,7 +102,12 @@ func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload
 	found := s.referee.blameDelay(unsettled...)
 	found = append(w.poolViolations(ctx), found...)
 	if settled {
-		found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said), s.verify(ctx))
+		found = slices.Concat(
+			found,
+			w.depositors.violations(said),
+			w.stakers.violations(said),
+			s.verify(ctx),
+		)
 	}
 	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), w.sharers.figures())
 	if w.clouds != nil {
@@ -90,9 +128,12 @@ func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload
 	if replayed == nil {
 		return found, nil
 	}
-	fmt.Fprintf(out, "chaos: %d log entries applied again; %d commands arrived in a later leadership session\n", applied, replayed.late)
+	fmt.Fprintf(out,
+		"chaos: %d log entries applied again; %d commands arrived in a later leadership session\n",
+		applied, replayed.late)
 	if replayed.confirmed < worked {
-		late := fmt.Sprintf("the members were last compared at entry %d instead of %d or later", replayed.confirmed, worked)
+		late := fmt.Sprintf("the members were last compared at entry %d instead of %d or later",
+			replayed.confirmed, worked)
 		found = append(found, s.referee.blameDelay(late)...)
 	}
 	if settled {
@@ -101,13 +142,14 @@ func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload
 	return found, nil
 }
 
-// awaitComparison waits until a leader has confirmed a mark at the index or later, and all nodes have
-// applied that. If this takes too long, the audit of the logs reports it.
+// awaitComparison waits until a leader has confirmed a mark at the index or later, and all nodes
+// have applied that. If this takes too long, the audit of the logs reports it.
 func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit time.Duration) {
 	var confirmedBy uint64
 	_ = await.For(ctx, limit, errUnsettled, func() bool {
 		for _, api := range s.Nodes.APIs() {
-			if compared, err := s.compared(ctx, api); confirmedBy == 0 && err == nil && compared >= index {
+			compared, err := s.compared(ctx, api)
+			if confirmedBy == 0 && err == nil && compared >= index {
 				confirmedBy, _ = s.applied(ctx, api)
 			}
 		}
@@ -127,7 +169,11 @@ func dump(w *workload, dir string) error {
 
 // awaitConsistent waits until all nodes have the same state and the chain agrees. It returns the
 // remaining differences and the state of the first node.
-func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duration, more ...comparison) (found []string, said nodeState) {
+func (s *testCluster) awaitConsistent(
+	ctx context.Context,
+	patience time.Duration,
+	more ...comparison,
+) (found []string, said nodeState) {
 	err := await.For(ctx, patience, errUnsettled, func() bool {
 		found, said = s.compareNodes(ctx, more...)
 		return len(found) == 0
@@ -142,7 +188,10 @@ func (s *testCluster) awaitConsistent(ctx context.Context, patience time.Duratio
 type comparison func(*ledger.Ledger, nodeState) []string
 
 // compareNodes compares the nodes with each other, and with the chain.
-func (s *testCluster) compareNodes(ctx context.Context, more ...comparison) (found []string, first nodeState) {
+func (s *testCluster) compareNodes(
+	ctx context.Context,
+	more ...comparison,
+) (found []string, first nodeState) {
 	for i, api := range s.Nodes.APIs() {
 		said, err := s.state(ctx, api)
 		if err != nil {
@@ -156,7 +205,8 @@ func (s *testCluster) compareNodes(ctx context.Context, more ...comparison) (fou
 	}
 	for _, a := range first.Allocations {
 		if a.Proof.Kind != "" {
-			found = append(found, fmt.Sprintf("the keys of %s are still quarantined with proof", a.Pod))
+			found = append(found,
+				fmt.Sprintf("the keys of %s are still quarantined with proof", a.Pod))
 		}
 	}
 	found = append(found, holdings(first)...)
@@ -167,14 +217,20 @@ func (s *testCluster) compareNodes(ctx context.Context, more ...comparison) (fou
 	for _, differences := range more {
 		found = append(found, differences(chain, first)...)
 	}
-	return append(found, ledger.Violations(chain, first.Deposits, first.Accounts, first.Changes...)...), first
+	violations := ledger.Violations(chain, first.Deposits, first.Accounts, first.Changes...)
+	return append(found, violations...), first
 }
 
 // difference returns the first difference.
 func difference(a, b nodeState) string {
-	return cmp.Or(differs("keys", a.Keys, b.Keys), differs("deposits", a.Deposits, b.Deposits), differs("shares", a.Shares, b.Shares),
-		differs("allocations", a.Allocations, b.Allocations), differs("accounts", a.Accounts, b.Accounts), differs("stake changes",
-			a.Changes, b.Changes))
+	return cmp.Or(
+		differs("keys", a.Keys, b.Keys),
+		differs("deposits", a.Deposits, b.Deposits),
+		differs("shares", a.Shares, b.Shares),
+		differs("allocations", a.Allocations, b.Allocations),
+		differs("accounts", a.Accounts, b.Accounts),
+		differs("stake changes", a.Changes, b.Changes),
+	)
 }
 
 func differs[T any](what string, a, b []T) string {
@@ -195,7 +251,8 @@ func holdings(said nodeState) (found []string) {
 	for _, a := range said.Allocations {
 		for _, key := range a.Keys {
 			if other, twice := holder[key]; twice {
-				found = append(found, fmt.Sprintf("%s is held by %s and by %s", key, other.Pod, a.Pod))
+				found = append(found,
+					fmt.Sprintf("%s is held by %s and by %s", key, other.Pod, a.Pod))
 			}
 			holder[key] = a
 		}
@@ -203,13 +260,17 @@ func holdings(said nodeState) (found []string) {
 	for _, k := range said.Keys {
 		a, has := holder[k.Pubkey]
 		taken := k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
-		holderDiffers := has && (a.Pod != k.Holder.Pod || a.PodUID != k.Holder.PodUID || string(a.State) != string(k.State))
+		holderDiffers := has && (a.Pod != k.Holder.Pod ||
+			a.PodUID != k.Holder.PodUID ||
+			string(a.State) != string(k.State))
 		if has != taken || holderDiffers {
-			found = append(found, fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)",
-				k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
+			found = append(found,
+				fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)",
+					k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
 		}
 		if has && k.Fence > a.Fence {
-			found = append(found, fmt.Sprintf("%s has fence %d, its allocation %d", k.Pubkey, k.Fence, a.Fence))
+			found = append(found,
+				fmt.Sprintf("%s has fence %d, its allocation %d", k.Pubkey, k.Fence, a.Fence))
 		}
 	}
 	return found

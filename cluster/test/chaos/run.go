@@ -15,6 +15,18 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file runs the phases of the chaos test. By default these are faults, duties and restores,
+// and the first one that does not pass ends the run. Each phase has a new cluster of real
+// processes. The phases faults and duties take these steps ([program.injectRandomFaults]):
+//
+//  1. Start the clients, which record what they see.
+//  2. Inject the faults of a plan that is drawn from the seed. Stop early if a violation is already
+//     certain.
+//  3. Heal all faults, and wait until the cluster serves its clients again.
+//  4. Stop the clients, and audit the run (audit.go).
+//
+// The seed repeats the plan, but not the timing of the processes.
+
 var errNoWork = overdue("the cluster does not accept changes")
 
 const (
@@ -26,7 +38,8 @@ const (
 	glanceTime = time.Second
 	// restoreShare divides --duration into the time for which new rounds of restores begin.
 	restoreShare = 6
-	// dutyThinkFactor slows the other clients in the phase duties, so that they leave processor time for the nodes.
+	// dutyThinkFactor slows the other clients in the phase duties, so that they leave processor
+	// time for the nodes.
 	dutyThinkFactor = 10
 )
 
@@ -43,7 +56,8 @@ func (p program) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	defer func() {
 		if err != nil && ctx.Err() == nil {
-			fmt.Fprintf(out, "chaos: SEED=%d: see data, logs, faults and history in %s\n", p.seed, dir)
+			fmt.Fprintf(out, "chaos: SEED=%d: see data, logs, faults and history in %s\n",
+				p.seed, dir)
 			return
 		}
 		if p.keep == "" {
@@ -79,7 +93,8 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 	return p.conclude(out, found, err)
 }
 
-// allPhases ends after the first phase that does not pass. It skips faults or duties if --only names no fault of that phase.
+// allPhases ends after the first phase that does not pass. It skips faults or duties if --only
+// names no fault of that phase.
 func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]string, error) {
 	phases := slices.DeleteFunc([]string{phaseFaults, phaseDuties}, func(phase string) bool {
 		return len(program{phase: phase, only: p.only}.kinds()) == 0
@@ -94,7 +109,12 @@ func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]st
 }
 
 // randomPhase runs the phase faults or duties on a new cluster.
-func (p program) randomPhase(ctx context.Context, out io.Writer, dir, phase string, duration time.Duration) ([]string, error) {
+func (p program) randomPhase(
+	ctx context.Context,
+	out io.Writer,
+	dir, phase string,
+	duration time.Duration,
+) ([]string, error) {
 	p.phase = phase
 	p.duration = duration
 	if phase == phaseDuties {
@@ -107,7 +127,10 @@ func (p program) randomPhase(ctx context.Context, out io.Writer, dir, phase stri
 
 // withCluster runs a test on a new cluster and returns its violations.
 func (p program) withCluster(
-	ctx context.Context, out io.Writer, dir string, test func(context.Context, io.Writer, *testCluster) ([]string, error),
+	ctx context.Context,
+	out io.Writer,
+	dir string,
+	test func(context.Context, io.Writer, *testCluster) ([]string, error),
 ) (found []string, err error) {
 	s, err := startCluster(ctx, p, dir)
 	if err != nil {
@@ -117,9 +140,14 @@ func (p program) withCluster(
 	return test(ctx, out, s)
 }
 
-// restoreRounds runs at least one round, and keeps the folder of the last. Each has a new cluster: every
-// restore makes the search for deposits after the next one longer.
-func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, duration time.Duration) ([]string, error) {
+// restoreRounds runs at least one round, and keeps the folder of the last. Each has a new cluster:
+// every restore makes the search for deposits after the next one longer.
+func (p program) restoreRounds(
+	ctx context.Context,
+	out io.Writer,
+	dir string,
+	duration time.Duration,
+) ([]string, error) {
 	p.kubernetes = ""
 	dir = filepath.Join(dir, phaseRestores)
 	for began := time.Now(); ; p.seed++ {
@@ -135,7 +163,11 @@ func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, d
 }
 
 // injectRandomFaults runs clients and faults, heals all faults, and returns the violations.
-func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testCluster) ([]string, error) {
+func (p program) injectRandomFaults(
+	ctx context.Context,
+	out io.Writer,
+	s *testCluster,
+) ([]string, error) {
 	w, err := startWorkload(ctx, s, p)
 	if err != nil {
 		return s.loggedErrors(), fmt.Errorf("before the first fault: %w", err)
@@ -149,7 +181,8 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 		return nil, context.Cause(ctx)
 	}
 	took := time.Since(began)
-	fmt.Fprintf(out, "chaos: the machine stalled for %d%% of the time\n", s.referee.machine.stalledPercent(took))
+	fmt.Fprintf(out, "chaos: the machine stalled for %d%% of the time\n",
+		s.referee.machine.stalledPercent(took))
 	w.stop()
 	if sought := w.sought(ctx); len(sought) > 0 {
 		return sought, nil
@@ -168,7 +201,8 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	if s.duties != nil {
 		verdict := s.duties.judge()
 		fmt.Fprintf(out, "chaos: %s\n", verdict.figures())
-		fmt.Fprintf(out, "chaos: %d alarms about members judged, in %d attention lists\n", len(s.duties.alarms), s.duties.attentionLists)
+		fmt.Fprintf(out, "chaos: %d alarms about members judged, in %d attention lists\n",
+			len(s.duties.alarms), s.duties.attentionLists)
 		found = append(found, verdict.violations...)
 		s.referee.doubt(verdict.doubts...)
 	}
@@ -176,7 +210,13 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 }
 
 // chaos executes the plan and returns what did not recover afterwards.
-func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervisor, plan []plannedFault) (found []string) {
+func (p program) chaos(
+	ctx context.Context,
+	w *workload,
+	t *injector,
+	k *supervisor,
+	plan []plannedFault,
+) (found []string) {
 	defer k.start(ctx)()
 	faultTime, cancelFaults := context.WithCancel(ctx)
 	defer cancelFaults()
@@ -187,7 +227,10 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	})
 	watching.Go(func() {
 		for sleep.For(faultTime, glanceTime) == nil {
-			if len(w.signing.Found()) > 0 || len(w.validators.received.Slashable()) > 0 || k.detectedBug() {
+			violated := len(w.signing.Found()) > 0 ||
+				len(w.validators.received.Slashable()) > 0 ||
+				k.detectedBug()
+			if violated {
 				cancelFaults() // further faults would show nothing new
 			}
 		}
@@ -212,7 +255,8 @@ func (w *workload) awaitRecovery(ctx context.Context, t *injector) error {
 	}
 	t.log("the cluster is healthy")
 	before := w.seen.changes.Load()
-	if err := await.For(ctx, workTime, errNoWork, func() bool { return w.seen.changes.Load() > before+pods }); err != nil {
+	acceptsChanges := func() bool { return w.seen.changes.Load() > before+pods }
+	if err := await.For(ctx, workTime, errNoWork, acceptsChanges); err != nil {
 		return err
 	}
 	if err := w.validators.awaitSigning(ctx); err != nil {

@@ -16,15 +16,26 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// outgoing is a signed transaction from the replicated state that the execution client does not have yet.
+// This file sends the funding account's signed transactions to the execution clients. It signs
+// nothing. These invariants keep a change of leader from paying twice:
+//
+//   - A transaction is sent only from the applied state. So every later leader knows each
+//     transaction that may be on the chain.
+//   - The stored bytes are sent unchanged, with their nonce. So a former leader that still sends
+//     can only repeat what is committed.
+//   - A rejection is only reported. It does not free the nonce, because another client may have
+//     accepted the transaction.
+
+// outgoing is a signed transaction from the replicated state that the execution client does not
+// have yet.
 type outgoing struct {
 	of      transaction
 	attempt *fsmpb.Attempt
 }
 
-// send submits the signed transactions that the execution client does not have, ordered by nonce. It takes them only from
-// the applied state. Sending them late or repeatedly is therefore harmless, because the chain executes only one transaction
-// per nonce.
+// send submits the signed transactions that the execution client does not have, ordered by nonce.
+// It takes them only from the applied state. Sending them late or repeatedly is therefore harmless,
+// because the chain executes only one transaction per nonce.
 func (p *pass) send(ctx context.Context) error {
 	out := p.outgoing()
 	calls := make([]rpc.BatchElem, len(out))
@@ -42,7 +53,8 @@ func (p *pass) send(ctx context.Context) error {
 	var found []*fsmpb.Observation
 	var taken []handledDeposit
 	for i, o := range out {
-		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true // A rejected transaction is not sent again before the next pass.
+		// A rejected transaction is not sent again before the next pass.
+		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true
 		switch err := calls[i].Error; {
 		case err == nil || isKnown(err):
 			if d, ok := o.of.(*fsmpb.Deposit); ok {
@@ -50,7 +62,8 @@ func (p *pass) send(ctx context.Context) error {
 				taken = append(taken, handledDeposit{pubkey: d.GetPubkey(), attempt: o.attempt})
 			}
 		case !isUsedNonce(err):
-			p.addReason(waiting.For(waiting.SendRefused, "execution client %s rejected %s (nonce %d): %v",
+			p.addReason(waiting.For(waiting.SendRefused,
+				"execution client %s rejected %s (nonce %d): %v",
 				p.client.URL, describe(o.of), o.attempt.GetNonce(), err))
 		}
 	}
@@ -68,15 +81,27 @@ func (p *pass) outgoing() []outgoing {
 			out = append(out, outgoing{of: d, attempt: attempt})
 		}
 	}
-	slices.SortFunc(out, func(a, b outgoing) int { return cmp.Compare(a.attempt.GetNonce(), b.attempt.GetNonce()) })
+	slices.SortFunc(out, func(a, b outgoing) int {
+		return cmp.Compare(a.attempt.GetNonce(), b.attempt.GetNonce())
+	})
 	return out
 }
 
-// Execution clients word their errors differently. These lists affect only the reported status, never what is signed or
-// sent.
+// Execution clients word their errors differently. These lists affect only the reported status,
+// never what is signed or sent.
 var (
-	knownWords     = []string{"already known", "alreadyknown", "known transaction", "already imported"}
-	usedNonceWords = []string{"nonce too low", "nonce is too low", "oldnonce", "nonce has already been used"}
+	knownWords = []string{
+		"already known",
+		"alreadyknown",
+		"known transaction",
+		"already imported",
+	}
+	usedNonceWords = []string{
+		"nonce too low",
+		"nonce is too low",
+		"oldnonce",
+		"nonce has already been used",
+	}
 )
 
 func isKnown(err error) bool { return containsAny(err, knownWords) }

@@ -22,6 +22,18 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
+// This file turns planned deposits into signed transactions, and commits them to the Raft log. It
+// sends none of them: send.go does that, from the applied state. These invariants hold:
+//
+//   - A transaction that is not committed is dropped unsent. So a leader that fails between signing
+//     and committing has paid nothing.
+//   - The nonces come from the replicated state. The state machine refuses the whole command if
+//     they are outdated, or if one of its deposits is no longer planned.
+//   - Each validator key is derived from the seed again, and must match the public key in the
+//     state.
+//   - The funding account's signer is not trusted. Its answer must be the requested transaction,
+//     signed by that account ([pass.attempt]).
+
 // payment is a transaction that is not signed yet.
 type payment struct {
 	name  string                // name describes the payment in messages.
@@ -32,8 +44,8 @@ type payment struct {
 	wei   *big.Int // wei is the value of the call.
 }
 
-// sign checks the oldest planned deposits and signs a transaction for each, using the account's next nonces. It commits the
-// signed bytes to the Raft log, but does not send them.
+// sign checks the oldest planned deposits and signs a transaction for each, using the account's
+// next nonces. It commits the signed bytes to the Raft log, but does not send them.
 func (p *pass) sign(ctx context.Context) error {
 	if p.cfg.Off {
 		return nil
@@ -74,7 +86,9 @@ func (p *pass) sign(ctx context.Context) error {
 	failpoint.Reach(PointSigned)
 	address := p.cfg.Funding.Address()
 	_, err = p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SignDeposits{
-		ChainId: p.cfg.Network.ChainID, Account: address[:], Deposits: signed,
+		ChainId:  p.cfg.Network.ChainID,
+		Account:  address[:],
+		Deposits: signed,
 	}))
 	if errors.Is(err, fsm.Refused(fsm.NotPlanned)) {
 		return nil // A request was withdrawn in the meantime. The next pass chooses the keys again.
@@ -88,19 +102,26 @@ func (p *pass) sign(ctx context.Context) error {
 	return nil
 }
 
-// retireCanceled retires the keys whose lost deposits had other withdrawal credentials or another amount than they would get now,
-// and reports whether there were any. That happens when the servers' flags have changed. The state machine retires such keys of
-// named pools by itself.
-func (p *pass) retireCanceled(ctx context.Context, view *fsm.View, payments []payment) (retired bool, err error) {
+// retireCanceled retires the keys whose lost deposits had other withdrawal credentials or another
+// amount than they would get now, and reports whether there were any. That happens when the
+// servers' flags have changed. The state machine retires such keys of named pools by itself.
+func (p *pass) retireCanceled(
+	ctx context.Context,
+	view *fsm.View,
+	payments []payment,
+) (retired bool, err error) {
 	for _, pay := range payments {
 		pubkey := pay.data.PublicKey[:]
-		if !fsm.WasSignedOtherwise(view.Deposit(pubkey), pay.data.Credentials[:], pay.data.AmountGwei) {
+		deposit := view.Deposit(pubkey)
+		if !fsm.WasSignedOtherwise(deposit, pay.data.Credentials[:], pay.data.AmountGwei) {
 			continue
 		}
 		if _, err := p.session.Propose(ctx, view.RetireCanceled(pubkey)); err != nil {
-			return retired, fmt.Errorf("retire key %s, whose lost deposit had other settings: %w", pay.data.PublicKey, err)
+			return retired, fmt.Errorf("retire key %s, whose lost deposit had other settings: %w",
+				pay.data.PublicKey, err)
 		}
-		p.log.Warn("key retired: its lost deposit had other settings", "pubkey", pay.data.PublicKey.String())
+		p.log.Warn("key retired: its lost deposit had other settings",
+			"pubkey", pay.data.PublicKey.String())
 		retired = true
 	}
 	return retired, nil
@@ -139,7 +160,9 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 	defer secret.Zero()
 	if pubkey := secret.PublicKey(); !bytes.Equal(pubkey[:], key.GetPubkey()) {
 		return payment{}, waiting.For(waiting.SeedMismatch,
-			"the seed derives %s at index %d, but the state has 0x%x there: the seed or the state is wrong", pubkey, key.GetIndex(), key.GetPubkey())
+			"the seed derives %s at index %d, but the state has 0x%x there: "+
+				"the seed or the state is wrong",
+			pubkey, key.GetIndex(), key.GetPubkey())
 	}
 	credentials, err := cfg.Withdrawal.credentials(seed, key.GetIndex())
 	if err != nil {
@@ -148,18 +171,29 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 	if t := p.session.View().TermsOf(key); t != nil {
 		credentials = validator.Credentials(t.GetCredentials())
 	}
-	data, err := validator.NewDepositData(secret, credentials, p.amountOf(key), cfg.Network.ForkVersion)
+	amount := p.amountOf(key)
+	data, err := validator.NewDepositData(secret, credentials, amount, cfg.Network.ForkVersion)
 	if err != nil {
 		return payment{}, fmt.Errorf("create deposit data: %w", err)
 	}
 	input, wei, err := chain.DepositCall(data)
 	return payment{
-		name: "the deposit for " + data.PublicKey.String(), data: data, to: cfg.Network.DepositContract, gas: gasLimit, input: input, wei: wei,
+		name:  "the deposit for " + data.PublicKey.String(),
+		data:  data,
+		to:    cfg.Network.DepositContract,
+		gas:   gasLimit,
+		input: input,
+		wei:   wei,
 	}, err
 }
 
 // signAll signs the payments with consecutive nonces, up to the size limit of a command.
-func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fees fees) ([]*fsmpb.SignedDeposit, error) {
+func (p *pass) signAll(
+	ctx context.Context,
+	payments []payment,
+	nonce uint64,
+	fees fees,
+) ([]*fsmpb.SignedDeposit, error) {
 	const maxSize = 512 << 10 // maxSize is the size limit of a command in bytes.
 	var signed []*fsmpb.SignedDeposit
 	size := 0
@@ -177,20 +211,34 @@ func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fe
 			break
 		}
 		signed = append(signed, &fsmpb.SignedDeposit{
-			Pubkey: pay.data.PublicKey[:], AmountGwei: pay.data.AmountGwei,
-			Credentials: pay.data.Credentials[:], Signature: pay.data.Signature[:], Attempt: attempt,
+			Pubkey:      pay.data.PublicKey[:],
+			AmountGwei:  pay.data.AmountGwei,
+			Credentials: pay.data.Credentials[:],
+			Signature:   pay.data.Signature[:],
+			Attempt:     attempt,
 		})
 	}
 	return signed, nil
 }
 
 // attempt signs one transaction and verifies the signer's result.
-func (p *pass) attempt(ctx context.Context, pay payment, nonce uint64, fees fees) (*fsmpb.Attempt, error) {
+func (p *pass) attempt(
+	ctx context.Context,
+	pay payment,
+	nonce uint64,
+	fees fees,
+) (*fsmpb.Attempt, error) {
 	cfg := p.cfg
 	chainID := new(big.Int).SetUint64(cfg.Network.ChainID)
 	tx := types.NewTx(&types.DynamicFeeTx{
-		ChainID: chainID, Nonce: nonce, To: &pay.to, Value: pay.wei, Data: pay.input,
-		Gas: pay.gas, GasFeeCap: fees.capWei, GasTipCap: fees.tipWei,
+		ChainID:   chainID,
+		Nonce:     nonce,
+		To:        &pay.to,
+		Value:     pay.wei,
+		Data:      pay.input,
+		Gas:       pay.gas,
+		GasFeeCap: fees.capWei,
+		GasTipCap: fees.tipWei,
 	})
 	signed, err := cfg.Funding.SignTx(ctx, tx, chainID)
 	if err != nil {
@@ -210,9 +258,13 @@ func (p *pass) attempt(ctx context.Context, pay payment, nonce uint64, fees fees
 	}
 	hash := signed.Hash()
 	return &fsmpb.Attempt{
-		Nonce: nonce, TxHash: hash[:], Raw: raw,
-		FeeCapWei: fees.capWei.Uint64(), TipWei: fees.tipWei.Uint64(),
-		HeadBlock: uint64(p.chain.Head.Number), FinalBlock: p.chain.Final,
+		Nonce:      nonce,
+		TxHash:     hash[:],
+		Raw:        raw,
+		FeeCapWei:  fees.capWei.Uint64(),
+		TipWei:     fees.tipWei.Uint64(),
+		HeadBlock:  uint64(p.chain.Head.Number),
+		FinalBlock: p.chain.Final,
 	}, nil
 }
 
@@ -224,7 +276,9 @@ func signerReason(name string, err error) error {
 	case errors.Is(err, funding.ErrUnavailable):
 		return waiting.For(waiting.SignerUnavailable, "cannot sign %s: %v", name, err)
 	case errors.Is(err, funding.ErrRefused), errors.Is(err, errSigner):
-		return waiting.For(waiting.SignerRefused, "cannot sign %s: %v: check the signer's rules and the funding account's address", name, err)
+		return waiting.For(waiting.SignerRefused,
+			"cannot sign %s: %v: check the signer's rules and the funding account's address",
+			name, err)
 	}
 	return fmt.Errorf("sign %s: %w", name, err)
 }
