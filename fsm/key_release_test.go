@@ -8,6 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// These tests prove that a released keystore reaches no other pod until there is a proof of
+// termination and the wait after it has passed. They also prove that an outdated release changes
+// nothing, and that withdrawing a request drops only deposits that were never signed. They apply
+// commands to the state machine without Raft, and advance cluster time with Tick commands.
+
 func TestQuarantineLastsUntilProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -45,7 +50,8 @@ func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	r.ok(&fsmpb.Tick{ElapsedMs: 40})
 	r.free("a", &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "other"}, 0)
 	a := r.View().Allocation("ns", "a")
-	require.EqualValues(t, 100, a.GetFreeAtMs(), "a second proof neither shortens nor starts the wait anew")
+	require.EqualValues(t, 100, a.GetFreeAtMs(),
+		"a second proof neither shortens nor starts the wait anew")
 	require.Equal(t, "op", a.GetProof().GetBy())
 	r.free("a", nil, 0)
 	r.ok(&fsmpb.Tick{ElapsedMs: 60})
@@ -90,15 +96,36 @@ func TestReleaseRefused(t *testing.T) {
 		code Code
 		c    *fsmpb.Release
 	}{
-		"empty":              {NotFound, &fsmpb.Release{}},
-		"unknown pod":        {NotFound, &fsmpb.Release{Namespace: "ns", Pod: "x", Fence: 1, Proof: proof()}},
-		"old fence":          {StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence - 1, Proof: proof()}},
-		"future fence":       {StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence + 1, Proof: proof()}},
-		"no fence":           {StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "a", Proof: proof()}},
+		"empty": {NotFound, &fsmpb.Release{}},
+		"unknown pod": {
+			NotFound,
+			&fsmpb.Release{Namespace: "ns", Pod: "x", Fence: 1, Proof: proof()},
+		},
+		"old fence": {
+			StaleFence,
+			&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence - 1, Proof: proof()},
+		},
+		"future fence": {
+			StaleFence,
+			&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence + 1, Proof: proof()},
+		},
+		"no fence": {
+			StaleFence,
+			&fsmpb.Release{Namespace: "ns", Pod: "a", Proof: proof()},
+		},
 		"fence of a request": {StaleFence, &fsmpb.Release{Namespace: "ns", Pod: "w", Fence: 1}},
-		"empty proof":        {Invalid, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence, Proof: &fsmpb.Proof{}}},
-		"unknown proof":      {Invalid, &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence, Proof: &fsmpb.Proof{Kind: 99}}},
-		"slash":              {NotFound, &fsmpb.Release{Namespace: "n", Pod: "s/a", Fence: fence, Proof: proof()}},
+		"empty proof": {
+			Invalid,
+			&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence, Proof: &fsmpb.Proof{}},
+		},
+		"unknown proof": {
+			Invalid,
+			&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: fence, Proof: &fsmpb.Proof{Kind: 99}},
+		},
+		"slash": {
+			NotFound,
+			&fsmpb.Release{Namespace: "n", Pod: "s/a", Fence: fence, Proof: proof()},
+		},
 	} {
 		t.Log(name)
 		r.refused(x.code, x.c)
@@ -141,7 +168,11 @@ func TestWithdrawWhileDepositsAreOnTheirWay(t *testing.T) {
 		final = fsmpb.Observation_KIND_FINAL
 	)
 	for name, kinds := range map[string][]fsmpb.Observation_Kind{
-		"signed": {}, "sent": {sent}, "mined": {sent, mined}, "final": {sent, mined, final}, "planned": {planned},
+		"signed":  {},
+		"sent":    {sent},
+		"mined":   {sent, mined},
+		"final":   {sent, mined, final},
+		"planned": {planned},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

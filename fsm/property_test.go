@@ -13,6 +13,19 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// This file proves that the state machine is deterministic and keeps its invariants, whatever
+// commands arrive. It draws random sequences, with stale and malformed commands among them, and
+// requires:
+//
+//   - After each command, the state passes [View.Check] and agrees with the [ledger], a simple
+//     model in plain maps.
+//   - A batch has the same results and effects as its commands one by one.
+//   - Machines that apply the same entries have the same hash, also after one is restored from
+//     another's snapshot.
+//   - A view does not change after it was taken.
+//
+// Most draws fit the current state, because commands that are all refused would prove little.
+
 // TestAnySequence applies random commands to several state machines. One applies them singly
 // and is compared with the ledger after each; the others apply them in batches, and are
 // replaced now and then by the snapshot of another.
@@ -22,7 +35,13 @@ func TestAnySequence(t *testing.T) {
 }
 
 func anySequence(t *rapid.T) *sequence {
-	s := &sequence{t: t, single: New(), many: []*StateMachine{New(), New(), New()}, ledger: newLedger(), term: 1}
+	s := &sequence{
+		t:      t,
+		single: New(),
+		many:   []*StateMachine{New(), New(), New()},
+		ledger: newLedger(),
+		term:   1,
+	}
 	s.state = look(s.single.View())
 	s.run(begin(t)...)
 	s.stock()
@@ -31,7 +50,10 @@ func anySequence(t *rapid.T) *sequence {
 		if oneIn(t, 12, "newTerm") {
 			s.term++
 			if !oneIn(t, 4, "silent") {
-				batch = append(batch, command(0, 1, &fsmpb.BeginSession{NodeId: "n2", NewClusterId: "other"}))
+				batch = append(batch, command(0, 1, &fsmpb.BeginSession{
+					NodeId:       "n2",
+					NewClusterId: "other",
+				}))
 			}
 		}
 		for range rapid.IntRange(1, 5).Draw(t, "commands") {
@@ -39,7 +61,8 @@ func anySequence(t *rapid.T) *sequence {
 			if oneIn(t, 15, "stale") {
 				session += rapid.SampledFrom([]uint64{1, ^uint64(0)}).Draw(t, "session")
 			}
-			batch = append(batch, command(session, rapid.Int64Range(0, 9).Draw(t, "wall"), drawBody(t, s.state)))
+			wall := rapid.Int64Range(0, 9).Draw(t, "wall")
+			batch = append(batch, command(session, wall, drawBody(t, s.state)))
 		}
 		s.run(batch...)
 		s.swapMachines()
@@ -51,7 +74,9 @@ func anySequence(t *rapid.T) *sequence {
 func begin(t *rapid.T) []*fsmpb.Command {
 	list := []*fsmpb.Command{
 		command(1, 1, &fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"}),
-		command(1, 1, &fsmpb.RaiseFeatureLevel{Level: rapid.Uint32Range(0, FeatureLevel).Draw(t, "level")}),
+		command(1, 1, &fsmpb.RaiseFeatureLevel{
+			Level: rapid.Uint32Range(0, FeatureLevel).Draw(t, "level"),
+		}),
 	}
 	if !oneIn(t, 20, "bare") {
 		list = append(list,
@@ -76,7 +101,8 @@ func (s *sequence) stock() {
 			s.run(command(1, 1, &fsmpb.ObserveDeposits{Observations: onwards(s.state)}))
 		}
 		s.run(command(1, 1, &fsmpb.GenerateKeys{
-			FirstIndex: s.state.meta.GetNextIndex(), Pubkeys: pubkeys(s.state.meta.GetNextIndex(), 1),
+			FirstIndex: s.state.meta.GetNextIndex(),
+			Pubkeys:    pubkeys(s.state.meta.GetNextIndex(), 1),
 		}))
 		s.run(command(1, 1, drawRelease(s.t, s.state)))
 	}
@@ -140,7 +166,8 @@ func (s *sequence) step(c *fsmpb.Command) Result {
 	return results[0]
 }
 
-// swapMachines restores the snapshot of one state machine into a new one, or into one with another state.
+// swapMachines restores the snapshot of one state machine into a new one, or into one with another
+// state.
 func (s *sequence) swapMachines() {
 	if !oneIn(s.t, 4, "restore") {
 		return
@@ -184,13 +211,17 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 }
 
 func drawPod(t *rapid.T) *fsmpb.Pod {
-	return testPod(rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "pod"), rapid.SampledFrom([]string{"1", "2", "3"}).Draw(t, "uid"))
+	return testPod(rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "pod"),
+		rapid.SampledFrom([]string{"1", "2", "3"}).Draw(t, "uid"))
 }
 
 func drawAllocate(t *rapid.T, _ *stateCopy) proto.Message {
 	c := &fsmpb.Allocate{
-		Pod: drawPod(t), Keys: rapid.SampledFrom([]uint32{1, 2, 2, 3, 4, 5}).Draw(t, "keys"), Disclose: rapid.Bool().Draw(t, "disclose"),
-		PoolOnly: oneIn(t, 4, "poolOnly"), SlashingProtection: rapid.Bool().Draw(t, "slashingProtection"),
+		Pod:                drawPod(t),
+		Keys:               rapid.SampledFrom([]uint32{1, 2, 2, 3, 4, 5}).Draw(t, "keys"),
+		Disclose:           rapid.Bool().Draw(t, "disclose"),
+		PoolOnly:           oneIn(t, 4, "poolOnly"),
+		SlashingProtection: rapid.Bool().Draw(t, "slashingProtection"),
 	}
 	if oneIn(t, 20, "odd") {
 		c.Keys = rapid.SampledFrom([]uint32{0, MaxKeysPerPod + 1, 1 << 31}).Draw(t, "keys")
@@ -202,8 +233,10 @@ func drawRelease(t *rapid.T, w *stateCopy) proto.Message {
 	pod := rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "pod")
 	fence := w.allocations["ns/"+pod].GetFence()
 	c := &fsmpb.Release{
-		Namespace: "ns", Pod: pod, Fence: fence,
-		WaitMs: rapid.SampledFrom([]uint64{0, 0, 100, 60_000, 1 << 63}).Draw(t, "wait"),
+		Namespace: "ns",
+		Pod:       pod,
+		Fence:     fence,
+		WaitMs:    rapid.SampledFrom([]uint64{0, 0, 100, 60_000, 1 << 63}).Draw(t, "wait"),
 	}
 	if oneIn(t, 4, "otherFence") {
 		c.Fence = rapid.SampledFrom([]uint64{0, fence - 1, fence + 1}).Draw(t, "fence")
@@ -211,7 +244,8 @@ func drawRelease(t *rapid.T, w *stateCopy) proto.Message {
 	if oneIn(t, 2, "names the UID") {
 		c.PodUid = rapid.SampledFrom([]string{"1", "2", "3"}).Draw(t, "uid")
 	}
-	if kind := rapid.SampledFrom([]int32{1, 2, 2, 3, 4, 5, -1, -1, -1, 0, 6}).Draw(t, "proof"); kind >= 0 {
+	kinds := []int32{1, 2, 2, 3, 4, 5, -1, -1, -1, 0, 6}
+	if kind := rapid.SampledFrom(kinds).Draw(t, "proof"); kind >= 0 {
 		c.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_Kind(kind), By: "b"}
 	}
 	return c
@@ -219,7 +253,10 @@ func drawRelease(t *rapid.T, w *stateCopy) proto.Message {
 
 func drawGenerate(t *rapid.T, w *stateCopy) proto.Message {
 	next := w.meta.GetNextIndex()
-	c := &fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: pubkeys(next, rapid.Uint64Range(0, 4).Draw(t, "n"))}
+	c := &fsmpb.GenerateKeys{
+		FirstIndex: next,
+		Pubkeys:    pubkeys(next, rapid.Uint64Range(0, 4).Draw(t, "n")),
+	}
 	switch {
 	case oneIn(t, 12, "stale"):
 		c.FirstIndex++
@@ -234,7 +271,9 @@ func drawGenerate(t *rapid.T, w *stateCopy) proto.Message {
 }
 
 func drawTick(t *rapid.T, _ *stateCopy) proto.Message {
-	return &fsmpb.Tick{ElapsedMs: rapid.SampledFrom([]uint64{0, 50, 99, 100, 60_000, 1 << 62}).Draw(t, "ms")}
+	return &fsmpb.Tick{
+		ElapsedMs: rapid.SampledFrom([]uint64{0, 50, 99, 100, 60_000, 1 << 62}).Draw(t, "ms"),
+	}
 }
 
 // depositKeys lists keys by the state of their deposit, in a deterministic order.
@@ -275,7 +314,8 @@ func drawSign(t *rapid.T, w *stateCopy) proto.Message {
 func drawObserve(t *rapid.T, w *stateCopy) proto.Message {
 	c := &fsmpb.ObserveDeposits{}
 	keys := append(w.depositKeys(), pubkey(1<<20), nil)
-	switch rapid.SampledFrom([]string{"onwards", "onwards", "any", "any", "back", "back", "foreign"}).Draw(t, "observations") {
+	courses := []string{"onwards", "onwards", "any", "any", "back", "back", "foreign"}
+	switch rapid.SampledFrom(courses).Draw(t, "observations") {
 	case "onwards":
 		c.Observations = onwards(w)
 		return c
@@ -285,7 +325,11 @@ func drawObserve(t *rapid.T, w *stateCopy) proto.Message {
 	case "foreign":
 		for _, pubkey := range w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_PLANNED) {
 			if oneIn(t, 2, "paid") {
-				c.Observations = append(c.Observations, &fsmpb.Observation{Pubkey: pubkey, Kind: foreign, Reason: "r"})
+				c.Observations = append(c.Observations, &fsmpb.Observation{
+					Pubkey: pubkey,
+					Kind:   foreign,
+					Reason: "r",
+				})
 			}
 		}
 		return c
@@ -295,8 +339,9 @@ func drawObserve(t *rapid.T, w *stateCopy) proto.Message {
 		d := w.deposits[string(pubkey)]
 		o := onward(pubkey, d)
 		if oneIn(t, 3, "other") {
-			o.Kind = rapid.SampledFrom([]fsmpb.Observation_Kind{unmined, lost, unmined, lost, sent, mined, final, foreign, foreign, 0, 7}).Draw(t,
-				"observation")
+			o.Kind = rapid.SampledFrom([]fsmpb.Observation_Kind{
+				unmined, lost, unmined, lost, sent, mined, final, foreign, foreign, 0, 7,
+			}).Draw(t, "observation")
 		}
 		o.ForeignTransaction = oneIn(t, 4, "foreign")
 		if oneIn(t, 6, "otherBlock") {
@@ -317,7 +362,13 @@ func onward(pubkey []byte, d *fsmpb.Deposit) *fsmpb.Observation {
 		fsmpb.DepositState_DEPOSIT_STATE_SENT:   fsmpb.Observation_KIND_MINED,
 		fsmpb.DepositState_DEPOSIT_STATE_MINED:  fsmpb.Observation_KIND_FINAL,
 	}[d.GetState()]
-	o := &fsmpb.Observation{Pubkey: pubkey, Kind: next, BlockNumber: 3, BlockHash: d.GetBlockHash(), Reason: "r"}
+	o := &fsmpb.Observation{
+		Pubkey:      pubkey,
+		Kind:        next,
+		BlockNumber: 3,
+		BlockHash:   d.GetBlockHash(),
+		Reason:      "r",
+	}
 	if len(d.GetAttempts()) > 0 {
 		o.TxHash = d.GetAttempts()[len(d.GetAttempts())-1].GetTxHash()
 	}
@@ -353,7 +404,8 @@ func back(w *stateCopy) []*fsmpb.Observation {
 
 // drawReplace draws a replacement transaction for a pending deposit.
 func drawReplace(t *rapid.T, w *stateCopy) proto.Message {
-	keys := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT)
+	keys := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SIGNED,
+		fsmpb.DepositState_DEPOSIT_STATE_SENT)
 	if len(keys) == 0 || oneIn(t, 10, "any") {
 		keys = append(w.depositKeys(), pubkey(1<<20), nil)
 	}
@@ -380,12 +432,38 @@ func drawAccount(t *rapid.T, w *stateCopy) proto.Message {
 	now := w.accounts[string(accountKey(a.GetChainId(), a.GetAddress()))]
 	more := rapid.Uint64Range(0, 3).Draw(t, "more")
 	return rapid.SampledFrom([]proto.Message{
-		&fsmpb.StopAccount{ChainId: a.GetChainId(), Account: a.GetAddress(), Stop: &fsmpb.Stop{Reason: "r", Nonce: now.GetNextNonce() + more}},
-		&fsmpb.StopAccount{ChainId: a.GetChainId(), Account: a.GetAddress(), Stop: &fsmpb.Stop{Nonce: 1 << 40}},
-		&fsmpb.ResumeDeposits{ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: now.GetStop().GetNonce()},
-		&fsmpb.ResumeDeposits{ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: now.GetNextNonce() + more},
-		&fsmpb.AdvanceNonce{ChainId: a.GetChainId(), Account: a.GetAddress(), From: now.GetNextNonce(), To: now.GetNextNonce() + more},
-		&fsmpb.AdvanceNonce{ChainId: a.GetChainId(), Account: a.GetAddress(), From: now.GetNextNonce() - 1, To: now.GetNextNonce() + more},
+		&fsmpb.StopAccount{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			Stop:    &fsmpb.Stop{Reason: "r", Nonce: now.GetNextNonce() + more},
+		},
+		&fsmpb.StopAccount{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			Stop:    &fsmpb.Stop{Nonce: 1 << 40},
+		},
+		&fsmpb.ResumeDeposits{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			Nonce:   now.GetStop().GetNonce(),
+		},
+		&fsmpb.ResumeDeposits{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			Nonce:   now.GetNextNonce() + more,
+		},
+		&fsmpb.AdvanceNonce{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			From:    now.GetNextNonce(),
+			To:      now.GetNextNonce() + more,
+		},
+		&fsmpb.AdvanceNonce{
+			ChainId: a.GetChainId(),
+			Account: a.GetAddress(),
+			From:    now.GetNextNonce() - 1,
+			To:      now.GetNextNonce() + more,
+		},
 	}).Draw(t, "account")
 }
 
@@ -396,7 +474,9 @@ func drawRare(t *rapid.T, _ *stateCopy) proto.Message {
 		account.GenesisHash = hash32(99)
 	}
 	return rapid.SampledFrom([]proto.Message{
-		&fsmpb.SetMember{Member: &fsmpb.Member{NodeId: text.Draw(t, "node"), RaftAddress: text.Draw(t, "raft")}},
+		&fsmpb.SetMember{
+			Member: &fsmpb.Member{NodeId: text.Draw(t, "node"), RaftAddress: text.Draw(t, "raft")},
+		},
 		&fsmpb.RemoveMember{NodeId: text.Draw(t, "gone")},
 		&fsmpb.InstallKeyring{Sealed: []byte(text.Draw(t, "keyring"))},
 		&fsmpb.InstallSeed{Sealed: under(1, "x"), Fingerprint: text.Draw(t, "seed")},

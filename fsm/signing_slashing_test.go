@@ -12,6 +12,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// This file proves that a history of only the highest slot and epochs is enough for slashing
+// protection. The reference is a database that keeps every message, and applies the slashing
+// conditions directly: two blocks in a slot, two votes for a target, or a surround vote. Whatever
+// the history allows must be harmless by that reference. The history may refuse more.
+
 // slashingDatabase keeps everything that one key signed anywhere.
 type slashingDatabase struct {
 	blocks []blockRecord
@@ -29,7 +34,11 @@ func (b blockRecord) signed() *fsmpb.SignedBlock {
 }
 
 func (v voteRecord) signed() *fsmpb.SignedAttestation {
-	return &fsmpb.SignedAttestation{Source: v.source, Target: v.target, SigningRoot: variantRoot(v.variant, v)}
+	return &fsmpb.SignedAttestation{
+		Source:      v.source,
+		Target:      v.target,
+		SigningRoot: variantRoot(v.variant, v),
+	}
 }
 
 func variantRoot(variant uint64, message any) []byte {
@@ -76,7 +85,10 @@ func TestMinimalHistoryAllowsNothingSlashable(t *testing.T) {
 		h := &fsmpb.SigningHistory{}
 		all := &slashingDatabase{}
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			b := blockRecord{rapid.Uint64Range(0, 12).Draw(t, "slot"), rapid.Uint64Range(0, 2).Draw(t, "variant")}
+			b := blockRecord{
+				rapid.Uint64Range(0, 12).Draw(t, "slot"),
+				rapid.Uint64Range(0, 2).Draw(t, "variant"),
+			}
 			epochs := rapid.SliceOfN(rapid.Uint64Range(0, 8), 2, 2).Draw(t, "epochs")
 			v := voteRecord{min(epochs[0], epochs[1]), max(epochs[0], epochs[1]), b.variant}
 			switch rapid.SampledFrom([]string{"sign block", "sign vote", "import"}).Draw(t, "step") {

@@ -18,13 +18,20 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The files world_*_test.go model everything that a restore cannot take back: copies of secrets, signatures, transactions,
-// and what the operator wants and has told the cluster. The operator follows the manual and nothing else. So a confirmation
-// stops only the party that it is about, and a running cluster is trusted to remember what it was told.
+// This file proves that a restore does none of the harms that [harm] lists, such as a key with two
+// users or a deposit that is paid twice. It plays random histories against the real state machine,
+// and shortens a harmful one to the steps that matter. It also plays them at older feature levels,
+// whose known faults the model must find.
+//
+// The files world_*_test.go model everything that a restore cannot take back: copies of secrets,
+// signatures, transactions, and what the operator wants and has told the cluster. The operator
+// follows the manual and nothing else. So a confirmation stops only the party that it is about, and
+// a running cluster is trusted to remember what it was told.
 
 var (
-	worldHistories = flag.Uint64("histories", 600, "number of histories for TestRestoresInAnyHistory")
-	firstHistory   = flag.Uint64("first-history", 0, "seed of the first of them")
+	worldHistories = flag.Uint64("histories", 600,
+		"number of histories for TestRestoresInAnyHistory")
+	firstHistory = flag.Uint64("first-history", 0, "seed of the first of them")
 )
 
 func TestRestoresInAnyHistory(t *testing.T) {
@@ -37,12 +44,23 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	reached := playIncidents(t)
 	t.Log("histories with each event after a restore:", reached)
 	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
-	for _, event := range []string{"keystore", "remote signature", "shared signature", "export", "import", "deposit", "replacement"} {
-		require.NotZero(t, reached[event], "a cluster that refuses everything would pass: no history has a %s after a restore", event)
+	for _, event := range []string{
+		"keystore",
+		"remote signature",
+		"shared signature",
+		"export",
+		"import",
+		"deposit",
+		"replacement",
+	} {
+		require.NotZero(t, reached[event],
+			"a cluster that refuses everything would pass: no history has a %s after a restore",
+			event)
 	}
 }
 
-// playIncidents plays the histories that the flags select, on all processors. It counts the histories that reach each event.
+// playIncidents plays the histories that the flags select, on all processors. It counts the
+// histories that reach each event.
 func playIncidents(t *testing.T) map[string]int {
 	t.Helper()
 	reached := map[string]int{}
@@ -74,7 +92,8 @@ func playIncidents(t *testing.T) map[string]int {
 	return reached
 }
 
-// incidents returns the histories of a seed. Every fourth seed has a second one, on a chain that stalls.
+// incidents returns the histories of a seed. Every fourth seed has a second one, on a chain that
+// stalls.
 func incidents(seed uint64) [][]step {
 	if seed%4 == 0 {
 		return [][]step{incident(seed), stalledIncident(seed)}
@@ -85,27 +104,35 @@ func incidents(seed uint64) [][]step {
 // rareHistories are those that random ones reach too rarely.
 var rareHistories = []string{
 	// A key that lacks its pool is paused by one restore, and resumed after another.
-	"ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last confirm resume ask-a lead",
+	"ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last " +
+		"confirm resume ask-a lead",
 	// The backup has a key as exported that has since returned, and gone to a pod.
-	"remote lead mine lead export backup import confirm-stopped wait ask-b restore-last confirm wait resume export",
+	"remote lead mine lead export backup import confirm-stopped wait ask-b restore-last " +
+		"confirm wait resume export",
 	// The backup is older than a pool's ban on keystores.
 	"grow-pool lead mine lead backup ban restore-last confirm wait export",
 	// No nonce shows the restored cluster that its account was stopped.
 	"backup stop-account restore-last confirm ask-a lead",
-	// A pod is released while its key has to wait, so that the discarded state or the backup still lists it.
-	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume bar-namespace restore-last confirm",
-	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume bar-namespace backup restore-last confirm",
-	// Within the epoch of a confirmed chain, a key gets another signer, which votes on another chain.
-	"import-new lead stall wait wait confirm-stopped chain-check wait remote release confirm-chain ask-a stray duties follow release " +
-		"wait remote duties",
-	"remote lead mine lead stall wait wait backup restore-last confirm wait wait confirm-chain elsewhere stray duties follow resume " +
-		"wait duties",
+	// A pod is released while its key has to wait, so that the discarded state or the backup still
+	// lists it.
+	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume " +
+		"bar-namespace restore-last confirm",
+	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume " +
+		"bar-namespace backup restore-last confirm",
+	// Within the epoch of a confirmed chain, a key gets another signer, which votes on another
+	// chain.
+	"import-new lead stall wait wait confirm-stopped chain-check wait remote release " +
+		"confirm-chain ask-a stray duties follow release wait remote duties",
+	"remote lead mine lead stall wait wait backup restore-last confirm wait wait " +
+		"confirm-chain elsewhere stray duties follow resume wait duties",
 	// The servers' beacon node has not seen the epoch that a former signer used as its source.
-	"remote lead mine lead stall wait elsewhere duties resume duties confirm-chain confirm-chain confirm-chain confirm-chain wait duties",
+	"remote lead mine lead stall wait elsewhere duties resume duties " +
+		"confirm-chain confirm-chain confirm-chain confirm-chain wait duties",
 	// A new cluster revokes a token, and then gets a newer backup that has it.
 	"grant-all backup create-token backup total-loss revoke-token restore-last confirm",
 	// Two backups come from different histories, or lack what only the lost disks knew.
-	"grant-all backup replace-recipient backup total-loss replace-recipient backup total-loss-two-restores confirm",
+	"grant-all backup replace-recipient backup total-loss replace-recipient backup " +
+		"total-loss-two-restores confirm",
 	"grant-all backup backup narrow-cloud total-loss-two-restores confirm",
 }
 
@@ -125,22 +152,27 @@ func playRareHistories(t *testing.T) {
 	}
 }
 
-// The entries of level 6 are decided as ever, so its restores show that the model can find each kind of harm.
+// The entries of level 6 are decided as ever, so its restores show that the model can find each
+// kind of harm.
 func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
 	t.Parallel()
-	requireHarms(t, SafeguardLevel, twoUsers, tooSoon, slashed, needlessDeposit, rehearsalPays, stopForgotten, stakeForgotten,
+	requireHarms(t, SafeguardLevel,
+		twoUsers, tooSoon, slashed, needlessDeposit, rehearsalPays, stopForgotten, stakeForgotten,
 		secretUnnamed, usedWithoutDeposit, cannotReturn, retiredByOldExport)
 }
 
 func TestModelFindsTheFaultsOfLevel7(t *testing.T) {
 	t.Parallel()
-	requireHarms(t, GateLevel, wrongOwner, orderRevived, paidForGonePod, paidForImport, podForgotten)
+	requireHarms(t, GateLevel,
+		wrongOwner, orderRevived, paidForGonePod, paidForImport, podForgotten)
 }
 
 func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
 	t.Parallel()
 	harms := []harm{canceledPaid}
-	for kind := range strings.FieldsSeq("cloud cluster user group role label verb quota deletion token kek namespace fee-recipient") {
+	const kinds = "cloud cluster user group role label verb quota deletion token kek namespace " +
+		"fee-recipient"
+	for kind := range strings.FieldsSeq(kinds) {
 		harms = append(harms, takenBackHarm(kind))
 	}
 	requireHarms(t, HoldLevel, harms...)
@@ -148,11 +180,12 @@ func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
 
 func TestModelFindsTheFaultsOfLevel9(t *testing.T) {
 	t.Parallel()
-	requireHarms(t, RevocationLevel, podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
+	requireHarms(t, RevocationLevel,
+		podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
 }
 
-// harmfulSeeds has, for each old level, histories that end in its harms. It only saves time: if they miss a harm, the test searches,
-// and logs the new list.
+// harmfulSeeds has, for each old level, histories that end in its harms. It only saves time: if
+// they miss a harm, the test searches, and logs the new list.
 var harmfulSeeds = map[uint32][]uint64{
 	SafeguardLevel:  {12, 22, 34, 45, 50, 51, 61, 70, 101, 1528, 2620},
 	GateLevel:       {0, 32, 45, 109, 278},
@@ -197,7 +230,8 @@ const (
 	paidTwice          harm = "a key is paid twice"
 	needlessDeposit    harm = "a deposit is paid while a paid key is idle"
 	wrongOwner         harm = "a deposit goes to an address that the operator has corrected"
-	canceledPaid       harm = "a canceled deposit is paid again, to an address that the operator has corrected"
+	canceledPaid       harm = "a canceled deposit is paid again, " +
+		"to an address that the operator has corrected"
 	orderRevived       harm = "an order that the operator has withdrawn is paid"
 	paidForGonePod     harm = "a deposit is paid while a released pod has keys again"
 	paidForImport      harm = "a deposit is paid in place of an imported key"
@@ -219,7 +253,8 @@ type fault struct {
 	detail string
 }
 
-// step is an action with its own random numbers, so that it does the same when other steps are left out.
+// step is an action with its own random numbers, so that it does the same when other steps are left
+// out.
 type step struct {
 	name string
 	luck uint64
@@ -231,92 +266,255 @@ var actions = map[string]func(*world){
 	"wait":      func(w *world) { w.pass(waitSlots) },
 	"election":  (*world).election,
 
-	"ask-a":  func(w *world) { w.askKeystores("a") },
-	"ask-b":  func(w *world) { w.askKeystores("b") },
-	"remote": (*world).askRemote, "new-uid": (*world).replacePod, "duties": (*world).duties,
-	"release": (*world).release, "release-running": (*world).releaseRunning,
+	"ask-a":           func(w *world) { w.askKeystores("a") },
+	"ask-b":           func(w *world) { w.askKeystores("b") },
+	"remote":          (*world).askRemote,
+	"new-uid":         (*world).replacePod,
+	"duties":          (*world).duties,
+	"release":         (*world).release,
+	"release-running": (*world).releaseRunning,
 
-	"export": (*world).export, "import": (*world).bringBack, "import-new": (*world).importNew, "retire": (*world).retire,
-	"confirm-stopped": (*world).confirmStopped, "chain-check": (*world).checkChain, "elsewhere": (*world).runElsewhere,
-	"pause": (*world).pause, "resume": (*world).resume, "move": (*world).move, "place": (*world).place,
-	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares, "retire-paused": (*world).retirePaused,
-	"retire-held": (*world).retireHeld, "undo-retire": (*world).undoRetirements,
+	"export":          (*world).export,
+	"import":          (*world).bringBack,
+	"import-new":      (*world).importNew,
+	"retire":          (*world).retire,
+	"confirm-stopped": (*world).confirmStopped,
+	"chain-check":     (*world).checkChain,
+	"elsewhere":       (*world).runElsewhere,
+	"pause":           (*world).pause,
+	"resume":          (*world).resume,
+	"move":            (*world).move,
+	"place":           (*world).place,
+	"grow-pool":       (*world).growPool,
+	"ban":             (*world).banKeystores,
+	"spares":          (*world).spares,
+	"retire-paused":   (*world).retirePaused,
+	"retire-held":     (*world).retireHeld,
+	"undo-retire":     (*world).undoRetirements,
 
-	"cancel-order": (*world).cancelOrder, "correct-address": (*world).correctAddress, "change-payer": (*world).changePayer,
-	"ask-customer": (*world).askForCustomer,
+	"cancel-order":    (*world).cancelOrder,
+	"correct-address": (*world).correctAddress,
+	"change-payer":    (*world).changePayer,
+	"ask-customer":    (*world).askForCustomer,
 
-	"lead": (*world).lead, "plan": (*world).generate, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
-	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits, "stop-account": (*world).stopAccount,
+	"lead":            (*world).lead,
+	"plan":            (*world).generate,
+	"mine":            (*world).mine,
+	"replace":         (*world).replace,
+	"top-up":          (*world).topUp,
+	"stranger":        (*world).stranger,
+	"hide":            (*world).hide,
+	"resume-deposits": (*world).resumeDeposits,
+	"stop-account":    (*world).stopAccount,
 
-	"grant-all": (*world).grantAll, "narrow-cloud": (*world).narrowCloud, "apply-cloud": func(w *world) { w.applyCloud() },
-	"terminate": (*world).terminateCloud, "save-namespace": (*world).saveNamespace, "delete-cloud": (*world).deleteCloud,
-	"create-token": (*world).createToken, "revoke-token": (*world).revokeToken, "remove-kek": func(w *world) { w.removeKEK(w.newID()) },
-	"replace-recipient": (*world).replaceFeeRecipient, "bar-namespace": (*world).barNamespace, "delete-pool": (*world).deletePool,
-	"reconcile": (*world).reconcile, "distrust-builder": (*world).distrustBuilder,
+	"grant-all":         (*world).grantAll,
+	"narrow-cloud":      (*world).narrowCloud,
+	"apply-cloud":       func(w *world) { w.applyCloud() },
+	"terminate":         (*world).terminateCloud,
+	"save-namespace":    (*world).saveNamespace,
+	"delete-cloud":      (*world).deleteCloud,
+	"create-token":      (*world).createToken,
+	"revoke-token":      (*world).revokeToken,
+	"remove-kek":        func(w *world) { w.removeKEK(w.newID()) },
+	"replace-recipient": (*world).replaceFeeRecipient,
+	"bar-namespace":     (*world).barNamespace,
+	"delete-pool":       (*world).deletePool,
+	"reconcile":         (*world).reconcile,
+	"distrust-builder":  (*world).distrustBuilder,
 
-	"stall": (*world).stallChain, "heal": (*world).healChain, "confirm-chain": (*world).confirmChain, "rejoin": (*world).rejoin,
-	"stray": func(w *world) { w.straying = true }, "follow": func(w *world) { w.straying = false },
+	"stall":         (*world).stallChain,
+	"heal":          (*world).healChain,
+	"confirm-chain": (*world).confirmChain,
+	"rejoin":        (*world).rejoin,
+	"stray":         func(w *world) { w.straying = true },
+	"follow":        func(w *world) { w.straying = false },
 
-	"backup":        (*world).backup,
-	"restore-last":  func(w *world) { w.restore(w.latestBackup(0)) },
-	"restore-older": func(w *world) { w.restore(w.latestBackup(1)) },
-	"restore-any":   func(w *world) { w.restore(pick(w, w.backups)) },
-	"total-loss":    (*world).totalLoss, "recover": (*world).recoverNode, "recover-stale": (*world).recoverStaleNode,
-	"confirm": (*world).confirm, "repair": (*world).repair, "total-loss-two-restores": (*world).totalLossAndTwoRestores,
+	"backup":                  (*world).backup,
+	"restore-last":            func(w *world) { w.restore(w.latestBackup(0)) },
+	"restore-older":           func(w *world) { w.restore(w.latestBackup(1)) },
+	"restore-any":             func(w *world) { w.restore(pick(w, w.backups)) },
+	"total-loss":              (*world).totalLoss,
+	"recover":                 (*world).recoverNode,
+	"recover-stale":           (*world).recoverStaleNode,
+	"confirm":                 (*world).confirm,
+	"repair":                  (*world).repair,
+	"total-loss-two-restores": (*world).totalLossAndTwoRestores,
 }
 
-// These are the phrases that histories are made of. Steps that are drawn evenly almost never add up to an incident.
+// These are the phrases that histories are made of. Steps that are drawn evenly almost never add up
+// to an incident.
 var (
 	keyPhrases = []string{
-		"ask-a duties", "release wait ask-a duties", "release wait ask-b duties", "new-uid release ask-a", "release-running",
-		"release remote duties", "remote wait duties", "release", "export duties", "release wait export", "export import",
-		"export backup import confirm-stopped chain-check wait", "import", "retire duties", "confirm-stopped", "import-new lead",
-		"confirm-stopped lead chain-check wait", "elsewhere", "elsewhere resume", "resume", "pause", "move duties", "ban", "election",
+		"ask-a duties",
+		"release wait ask-a duties",
+		"release wait ask-b duties",
+		"new-uid release ask-a",
+		"release-running",
+		"release remote duties",
+		"remote wait duties",
+		"release",
+		"export duties",
+		"release wait export",
+		"export import",
+		"export backup import confirm-stopped chain-check wait",
+		"import",
+		"retire duties",
+		"confirm-stopped",
+		"import-new lead",
+		"confirm-stopped lead chain-check wait",
+		"elsewhere",
+		"elsewhere resume",
+		"resume",
+		"pause",
+		"move duties",
+		"ban",
+		"election",
 	}
 	moneyPhrases = []string{
-		"ask-a lead", "ask-b lead mine lead ask-b", "remote lead mine lead", "grow-pool lead mine lead", "spares lead", "top-up",
-		"replace mine lead", "replace mine lead release wait export", "top-up mine lead", "stranger lead", "hide", "resume-deposits",
+		"ask-a lead",
+		"ask-b lead mine lead ask-b",
+		"remote lead mine lead",
+		"grow-pool lead mine lead",
+		"spares lead",
+		"top-up",
+		"replace mine lead",
+		"replace mine lead release wait export",
+		"top-up mine lead",
+		"stranger lead",
+		"hide",
+		"resume-deposits",
 		"recover confirm recover confirm spares ask-b lead mine",
 	}
 	orderPhrases = []string{
-		"grow-pool", "grow-pool plan", "ask-customer plan", "cancel-order", "correct-address", "correct-address cancel-order", "change-payer",
-		"lead mine lead", "release", "release wait ask-b", "import-new lead confirm-stopped chain-check wait ask-b", "resume-deposits",
+		"grow-pool",
+		"grow-pool plan",
+		"ask-customer plan",
+		"cancel-order",
+		"correct-address",
+		"correct-address cancel-order",
+		"change-payer",
+		"lead mine lead",
+		"release",
+		"release wait ask-b",
+		"import-new lead confirm-stopped chain-check wait ask-b",
+		"resume-deposits",
 	}
 	revocations = []string{
-		"narrow-cloud", "narrow-cloud", "narrow-cloud", "narrow-cloud reconcile", "terminate", "terminate delete-cloud", "save-namespace",
-		"terminate backup save-namespace", "terminate backup apply-cloud", "create-token", "revoke-token", "remove-kek", "replace-recipient",
-		"bar-namespace", "delete-pool", "distrust-builder",
+		"narrow-cloud",
+		"narrow-cloud",
+		"narrow-cloud",
+		"narrow-cloud reconcile",
+		"terminate",
+		"terminate delete-cloud",
+		"save-namespace",
+		"terminate backup save-namespace",
+		"terminate backup apply-cloud",
+		"create-token",
+		"revoke-token",
+		"remove-kek",
+		"replace-recipient",
+		"bar-namespace",
+		"delete-pool",
+		"distrust-builder",
 	}
 	cancellations = []string{
-		"correct-address stranger lead", "stranger lead correct-address", "stranger lead", "resume-deposits lead", "grow-pool lead",
+		"correct-address stranger lead",
+		"stranger lead correct-address",
+		"stranger lead",
+		"resume-deposits lead",
+		"grow-pool lead",
 	}
 	mistakes = []string{
-		"retire-held", "retire-held", "undo-retire", "undo-retire confirm-stopped chain-check wait", "release wait", "new-uid release ask-a",
-		"ask-b duties", "remote duties", "resume", "pause", "export",
+		"retire-held",
+		"retire-held",
+		"undo-retire",
+		"undo-retire confirm-stopped chain-check wait",
+		"release wait",
+		"new-uid release ask-a",
+		"ask-b duties",
+		"remote duties",
+		"resume",
+		"pause",
+		"export",
 	}
-	orders    = []string{"lead", "ask-customer lead", "ask-b lead", "ask-customer lead resume-deposits lead mine", "recover confirm lead"}
+	orders = []string{
+		"lead",
+		"ask-customer lead",
+		"ask-b lead",
+		"ask-customer lead resume-deposits lead mine",
+		"recover confirm lead",
+	}
 	handovers = []string{
-		"release wait ask-a", "release wait ask-b", "release wait remote", "release wait export", "release wait export import",
-		"release wait retire", "elsewhere resume export", "import confirm-stopped", "release wait pause export",
+		"release wait ask-a",
+		"release wait ask-b",
+		"release wait remote",
+		"release wait export",
+		"release wait export import",
+		"release wait retire",
+		"elsewhere resume export",
+		"import confirm-stopped",
+		"release wait pause export",
 	}
-	hurried       = []string{"ask-a ask-b", "export", "half-wait ask-b ask-a", "release half-wait ask-b", "half-wait duties"}
-	signerPhrases = []string{"duties", "duties", "slot duties", "release remote duties", "move duties", "election duties"}
-	openings      = []string{
-		"", "remote lead mine lead", "ask-a lead mine lead release wait", "grow-pool lead mine lead", "import-new lead",
+	hurried = []string{
+		"ask-a ask-b",
+		"export",
+		"half-wait ask-b ask-a",
+		"release half-wait ask-b",
+		"half-wait duties",
+	}
+	signerPhrases = []string{
+		"duties",
+		"duties",
+		"slot duties",
+		"release remote duties",
+		"move duties",
+		"election duties",
+	}
+	openings = []string{
+		"",
+		"remote lead mine lead",
+		"ask-a lead mine lead release wait",
+		"grow-pool lead mine lead",
+		"import-new lead",
 		"import-new lead confirm-stopped chain-check wait",
 	}
 	disasters = []string{
-		"restore-last", "restore-last", "restore-last", "restore-older", "backup restore-older", "restore-any lead restore-last",
-		"backup restore-older restore-last", "total-loss", "total-loss", "recover", "recover-stale",
+		"restore-last",
+		"restore-last",
+		"restore-last",
+		"restore-older",
+		"backup restore-older",
+		"restore-any lead restore-last",
+		"backup restore-older restore-last",
+		"total-loss",
+		"total-loss",
+		"recover",
+		"recover-stale",
 	}
 	repairs = []string{
-		"release half-wait", "lead confirm-stopped half-wait", "resume half-wait", "import", "wait", "duties", "replace", "lead place", "backup",
+		"release half-wait",
+		"lead confirm-stopped half-wait",
+		"resume half-wait",
+		"import",
+		"wait",
+		"duties",
+		"replace",
+		"lead place",
+		"backup",
 		"retire-paused",
 	}
 	aftermath = []string{
-		"ask-a ask-b lead", "half-wait ask-b ask-a duties", "duties slot duties half-wait duties", "remote duties half-wait duties",
-		"place confirm-stopped lead chain-check wait ask-b", "wait remote ask-a duties", "export duties", "resume export", "spares lead mine",
-		"new-uid release ask-a duties", "resume-deposits ask-a ask-b lead",
+		"ask-a ask-b lead",
+		"half-wait ask-b ask-a duties",
+		"duties slot duties half-wait duties",
+		"remote duties half-wait duties",
+		"place confirm-stopped lead chain-check wait ask-b",
+		"wait remote ask-a duties",
+		"export duties",
+		"resume export",
+		"spares lead mine",
+		"new-uid release ask-a duties",
+		"resume-deposits ask-a ask-b lead",
 	}
 )
 
@@ -325,41 +523,100 @@ type theme struct{ openings, life, disasters, aftermath []string }
 
 var themes = []theme{
 	{openings, keyPhrases, disasters, aftermath},
-	{[]string{"import-new lead confirm-stopped chain-check wait remote"}, handovers, disasters, hurried},
-	{[]string{"remote lead mine lead", "ask-a lead mine lead ask-a", "backup remote lead mine lead"}, handovers, disasters, hurried},
+	{
+		[]string{"import-new lead confirm-stopped chain-check wait remote"},
+		handovers,
+		disasters,
+		hurried,
+	},
+	{
+		[]string{
+			"remote lead mine lead",
+			"ask-a lead mine lead ask-a",
+			"backup remote lead mine lead",
+		},
+		handovers,
+		disasters,
+		hurried,
+	},
 	{openings, slices.Concat(keyPhrases, moneyPhrases), disasters, aftermath},
 	{openings, moneyPhrases, disasters, aftermath},
-	{[]string{"ask-a ask-a ask-a lead mine lead ask-a"}, mistakes, disasters, slices.Concat(mistakes, hurried)},
+	{
+		[]string{"ask-a ask-a ask-a lead mine lead ask-a"},
+		mistakes,
+		disasters,
+		slices.Concat(mistakes, hurried),
+	},
 	{openings, orderPhrases, disasters, orders},
-	{[]string{"grow-pool lead", "ask-customer lead"}, cancellations, disasters, slices.Concat(cancellations, orders)},
+	{
+		[]string{"grow-pool lead", "ask-customer lead"},
+		cancellations,
+		disasters,
+		slices.Concat(cancellations, orders),
+	},
 	{
 		[]string{"grant-all reconcile", "grant-all reconcile ask-customer lead mine lead"},
 		revocations,
-		slices.Concat(disasters, []string{"restore-last restore-last", "restore-last backup restore-last", "restore-last recover"}),
-		slices.Concat(revocations, []string{"reconcile", "apply-cloud", "resume-deposits", "restore-any confirm", "recover confirm"}),
+		slices.Concat(disasters, []string{
+			"restore-last restore-last",
+			"restore-last backup restore-last",
+			"restore-last recover",
+		}),
+		slices.Concat(revocations, []string{
+			"reconcile",
+			"apply-cloud",
+			"resume-deposits",
+			"restore-any confirm",
+			"recover confirm",
+		}),
 	},
 	{
 		[]string{"grant-all reconcile backup", "grant-all reconcile backup replace-recipient"},
 		slices.Concat(revocations, []string{"replace-recipient", "correct-address", "backup"}),
-		[]string{"total-loss-two-restores", "total-loss-two-restores", "restore-older restore-last", "restore-any restore-any", "total-loss"},
-		slices.Concat(revocations, []string{"resume-deposits ask-customer lead", "restore-any confirm", "recover confirm"}),
+		[]string{
+			"total-loss-two-restores",
+			"total-loss-two-restores",
+			"restore-older restore-last",
+			"restore-any restore-any",
+			"total-loss",
+		},
+		slices.Concat(revocations, []string{
+			"resume-deposits ask-customer lead",
+			"restore-any confirm",
+			"recover confirm",
+		}),
 	},
-	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},
+	{
+		[]string{"remote lead", "remote lead backup replace mine lead export"},
+		moneyPhrases,
+		disasters,
+		aftermath,
+	},
 	{
 		[]string{"remote lead mine lead export"},
 		[]string{"backup import confirm-stopped chain-check wait", "export"},
-		[]string{"backup restore-older restore-last", "backup restore-any restore-any restore-last", "restore-last"},
+		[]string{
+			"backup restore-older restore-last",
+			"backup restore-any restore-any restore-last",
+			"restore-last",
+		},
 		hurried,
 	},
 	{
 		[]string{"remote grow-pool lead mine lead"},
 		signerPhrases,
 		[]string{"total-loss", "recover-stale"},
-		[]string{"slot slot duties slot slot duties", "half-wait duties", "wait export duties", "release wait ask-b duties"},
+		[]string{
+			"slot slot duties slot slot duties",
+			"half-wait duties",
+			"wait export duties",
+			"release wait ask-b duties",
+		},
 	},
 }
 
-// incident returns a history: life, a backup, more life, a restore, repairs, the confirmation, and pods that want their keys.
+// incident returns a history: life, a backup, more life, a restore, repairs, the confirmation, and
+// pods that want their keys.
 func incident(seed uint64) (steps []step) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	add := func(n int, phrases ...string) {
@@ -384,7 +641,8 @@ func incident(seed uint64) (steps []step) {
 	return steps
 }
 
-// shortest leaves out steps as long as the history still ends in the same harm, and describes the result.
+// shortest leaves out steps as long as the history still ends in the same harm, and describes the
+// result.
 func shortest(t *testing.T, level uint32, seed uint64, steps []step, h harm) string {
 	t.Helper()
 	for before := 0; before != len(steps); {
@@ -400,7 +658,8 @@ func shortest(t *testing.T, level uint32, seed uint64, steps []step, h harm) str
 	for _, s := range steps {
 		names = append(names, s.name)
 	}
-	return fmt.Sprintf("history %d: %s: %s, after: %s", seed, h, play(t, level, seed, steps).fault.detail, strings.Join(names, " "))
+	return fmt.Sprintf("history %d: %s: %s, after: %s",
+		seed, h, play(t, level, seed, steps).fault.detail, strings.Join(names, " "))
 }
 
 const (
@@ -449,8 +708,17 @@ func (faultReporter) Errorf(format string, args ...any) {
 func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
 	t.Helper()
 	w = &world{
-		users: newUsers(), payments: newPayments(), memory: newMemory(), wishes: newWishes(), t: faultReporter{t}, level: level,
-		grants: newGrants(), slot: 40, fences: map[uint64]bool{}, thorough: seed%32 == 0, reached: map[string]bool{},
+		users:     newUsers(),
+		payments:  newPayments(),
+		memory:    newMemory(),
+		wishes:    newWishes(),
+		t:         faultReporter{t},
+		level:     level,
+		grants:    newGrants(),
+		slot:      40,
+		fences:    map[uint64]bool{},
+		thorough:  seed%32 == 0,
+		reached:   map[string]bool{},
 		confirmed: map[string]bool{},
 	}
 	defer func() {
@@ -505,7 +773,9 @@ func (w *world) try(body proto.Message) Result {
 			w.fences[fence] = true
 		}
 	}
-	maps.DeleteFunc(w.idle, func(key string, _ bool) bool { return !IsQuarantinedWithoutPod(w.view().Key([]byte(key))) })
+	maps.DeleteFunc(w.idle, func(key string, _ bool) bool {
+		return !IsQuarantinedWithoutPod(w.view().Key([]byte(key)))
+	})
 	if w.thorough {
 		require.NoError(w.t, w.view().Check(), "after %v", body)
 	}
@@ -525,7 +795,9 @@ func pick[T any](w *world, list []T) (chosen T) {
 }
 
 func (w *world) keys(fits func(*fsmpb.Key) bool) []*fsmpb.Key {
-	return slices.DeleteFunc(slices.Collect(w.view().Keys(nil)), func(k *fsmpb.Key) bool { return !fits(k) })
+	return slices.DeleteFunc(slices.Collect(w.view().Keys(nil)), func(k *fsmpb.Key) bool {
+		return !fits(k)
+	})
 }
 
 func (w *world) newID() string {
@@ -547,5 +819,6 @@ func (w *world) election() {
 	w.r.wall = w.trueWallMS() + pick(w, []int64{0, -1 << 28, 1 << 28})
 }
 
-// clock returns the slot by one validator's or node's clock. Any two are within the margin of each other.
+// clock returns the slot by one validator's or node's clock. Any two are within the margin of each
+// other.
 func (w *world) clock() uint64 { return w.slot + w.random.Uint64N(unknownMarginSlots+1) - 1 }

@@ -13,6 +13,13 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
+// These tests prove that the members reach the same state, and keep every committed write, through
+// restarts, changes of leader, partitions and a lost disk. They also prove that a node that does
+// not lead accepts no write.
+//
+// They run real nodes with real Raft and data folders in one process. The network is simulated, so
+// a test can cut it, and the time is virtual ([rafttest.Run]), so a busy machine causes no timeout.
+
 func TestAllAgree(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -116,7 +123,8 @@ func TestWhoLeavesDoesNotLeadAgain(t *testing.T) {
 		require.NoError(t, first.StepDown(ctx))
 		second := c.leader(first)
 		// The stopping node is elected, and transfers leadership.
-		_ = second.raft.LeadershipTransferToServer(raft.ServerID(first.ID()), raft.ServerAddress(first.address)).Error()
+		id := raft.ServerID(first.ID())
+		_ = second.raft.LeadershipTransferToServer(id, raft.ServerAddress(first.address)).Error()
 		c.leader(first)
 		require.Nil(t, first.session.Load())
 	})
@@ -152,7 +160,9 @@ func TestPartition(t *testing.T) {
 		_, err = fresh.Propose(ctx, write("won"))
 		require.NoError(t, err)
 		require.Nil(t, old.View().Member("won"))
-		eventually(t, "session of the isolated leader ends", func() bool { return old.session.Load() == nil })
+		eventually(t, "session of the isolated leader ends", func() bool {
+			return old.session.Load() == nil
+		})
 
 		c.isolate(old, false)
 		c.done("healed")
@@ -189,8 +199,8 @@ func TestOneWayPartition(t *testing.T) {
 	})
 }
 
-// A node that lost its disk restarts at its old address. Raft would count its vote as that of the old
-// node, and could elect a leader without committed entries.
+// A node that lost its disk restarts at its old address. Raft would count its vote as that of the
+// old node, and could elect a leader without committed entries.
 func TestWipedNodeHasNoVote(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -210,7 +220,9 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 		wiped.up()
 		behind.up()
 		require.False(t, wiped.HasState())
-		eventually(t, "the vote is asked for", func() bool { return wiped.journal.Has("meant for another node") })
+		eventually(t, "the vote is asked for", func() bool {
+			return wiped.journal.Has("meant for another node")
+		})
 		require.False(t, wiped.HasState(), "the wiped node voted or took entries")
 		require.NotEqual(t, raft.Leader, behind.raft.State())
 		require.Nil(t, behind.session.Load())
@@ -254,7 +266,8 @@ func TestManyLeadersInARow(t *testing.T) {
 			require.NoError(t, old.raft.LeadershipTransfer().Error())
 			next := c.leader(old)
 			require.Greater(t, next.session.Load().Number(), session)
-			require.NotNil(t, next.View().Member(fmt.Sprint("round", i)), "the new leader has the last write of the old one")
+			require.NotNil(t, next.View().Member(fmt.Sprint("round", i)),
+				"the new leader has the last write of the old one")
 			_, err := old.Propose(t.Context(), write("late"))
 			require.ErrorIs(t, err, ErrNotLeader)
 		}

@@ -12,12 +12,24 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
+// These tests prove which node answers a request. A follower redirects what only the leader can
+// answer, proposes nothing, and serves stale reads itself. Only linearizable reads cost a barrier.
+//
+// They call the real HTTP handlers on a [fakeNode], which has the real state machine but no Raft.
+// So a test can set who leads, and count proposals and barriers.
+
 // All routes that only the leader can answer.
 var leaderOnly = []string{
-	"POST /v1/allocations?wait=5s", "DELETE /v1/allocations/default/web-0?fence=3&confirmStopped=true",
-	"GET /v1/allocations", "GET /v1/allocations/default/web-0?consistency=linearizable", "GET /assignments?consistency=linearizable",
-	"GET /v1/keys?state=free&limit=5", "GET /v1/deposits", "GET /v1/seed", "PUT /v1/seed",
-	"GET /v1/keys/0x" + "abababababababababababababababababababababababababababababababababababababababababababababababab",
+	"POST /v1/allocations?wait=5s",
+	"DELETE /v1/allocations/default/web-0?fence=3&confirmStopped=true",
+	"GET /v1/allocations",
+	"GET /v1/allocations/default/web-0?consistency=linearizable",
+	"GET /assignments?consistency=linearizable",
+	"GET /v1/keys?state=free&limit=5",
+	"GET /v1/deposits",
+	"GET /v1/seed",
+	"PUT /v1/seed",
+	"GET /v1/keys/0x" + strings.Repeat("ab", 48),
 }
 
 func TestFollowerRedirectsToTheLeader(t *testing.T) {
@@ -31,7 +43,8 @@ func TestFollowerRedirectsToTheLeader(t *testing.T) {
 		require.Contains(t, p.Detail, "X-Keysteward-Forward: true")
 		require.Equal(t, "https://b.example:7400"+target, w.Header().Get("Location"))
 		require.Empty(t, w.Header().Get("Retry-After"))
-		require.Equal(t, http.StatusUnauthorized, h.do("", method, target, "").Code, "unauthenticated callers see no details: %s", line)
+		require.Equal(t, http.StatusUnauthorized, h.do("", method, target, "").Code,
+			"unauthenticated callers see no details: %s", line)
 	}
 	require.Zero(t, h.node.proposals())
 }
@@ -73,8 +86,13 @@ func TestStaleReads(t *testing.T) {
 	h.held("web-0", "u", 1)
 	h.node.follow("node-b", "https://b.example:7400")
 	for _, target := range []string{
-		"/v1/allocations?consistency=stale", "/v1/allocations/default/web-0?consistency=stale", "/v1/keys?consistency=stale",
-		"/v1/deposits?consistency=stale", "/assignments", "/allocations", "/v1/cluster",
+		"/v1/allocations?consistency=stale",
+		"/v1/allocations/default/web-0?consistency=stale",
+		"/v1/keys?consistency=stale",
+		"/v1/deposits?consistency=stale",
+		"/assignments",
+		"/allocations",
+		"/v1/cluster",
 	} {
 		w := h.get(target)
 		require.Equal(t, http.StatusOK, w.Code, target)

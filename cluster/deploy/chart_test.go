@@ -21,6 +21,11 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
+// These tests prove that the Helm chart refuses invalid values with a reason, and that its objects
+// fit together: the StatefulSet's probes and volumes, the Services' selectors, the permissions and
+// the names in certificates. They run the real helm program and inspect what it renders. They need
+// no Kubernetes cluster: e2e/e2e_test.go installs the chart in one.
+
 // both returns the two sets of chart values for tests.
 func both() map[string][]string {
 	return map[string][]string{"defaults": nil, "everything": {"-f", everything}}
@@ -31,7 +36,8 @@ func TestLint(t *testing.T) {
 	for name, values := range both() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, err := run(t, nil, programs.Path(t, "helm"), append([]string{"lint", "--strict", chart}, values...)...)
+			args := append([]string{"lint", "--strict", chart}, values...)
+			out, err := run(t, nil, programs.Path(t, "helm"), args...)
 			require.NoError(t, err, out)
 		})
 	}
@@ -43,15 +49,27 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 		set  string
 		says string
 	}{
-		"unknown value":           {"replcas=3", "'replcas' not allowed"},
-		"unknown nested value":    {"deposits.spare=3", "'spare' not allowed"},
-		"even replicas":           {"replicas=4", "'/replicas': value must be one of 1, 3, 5, 7"},
-		"words for a number":      {"deposits.maxPerDay=many", "'/deposits/maxPerDay': got string, want integer"},
-		"number for a flag":       {"deposits.enabled=1", "'/deposits/enabled': got number, want boolean"},
-		"no address":              {"deposits.withdrawalAddress=0x12", "'/deposits/withdrawalAddress'"},
-		"no network":              {"network.name=görli", "'/network/name': value must be one of"},
-		"no duration":             {"witness.leaseDuration=soon", "'/witness/leaseDuration'"},
-		"no witness":              {"witness.kind=nobody", "'/witness/kind': value must be one of 'kubernetes', 'operator'"},
+		"unknown value":        {"replcas=3", "'replcas' not allowed"},
+		"unknown nested value": {"deposits.spare=3", "'spare' not allowed"},
+		"even replicas":        {"replicas=4", "'/replicas': value must be one of 1, 3, 5, 7"},
+		"words for a number": {
+			"deposits.maxPerDay=many",
+			"'/deposits/maxPerDay': got string, want integer",
+		},
+		"number for a flag": {
+			"deposits.enabled=1",
+			"'/deposits/enabled': got number, want boolean",
+		},
+		"no address": {
+			"deposits.withdrawalAddress=0x12",
+			"'/deposits/withdrawalAddress'",
+		},
+		"no network":  {"network.name=görli", "'/network/name': value must be one of"},
+		"no duration": {"witness.leaseDuration=soon", "'/witness/leaseDuration'"},
+		"no witness": {
+			"witness.kind=nobody",
+			"'/witness/kind': value must be one of 'kubernetes', 'operator'",
+		},
 		"pods without account":    {"pods={validators}", "'/pods/0'"},
 		"nobody may ask":          {"pods=", "'/pods'"},
 		"namespace in capitals":   {"allowedNamespaces={Team}", "'/allowedNamespaces/0'"},
@@ -61,29 +79,63 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 		"signer without chain":    {"signer.enabled=true", "signer.enabled needs network.name"},
 		"no key at all":           {"withoutKek=true", "withoutKek needs extraSeal"},
 		"memory in other units":   {"resources.limits.memory=1G", "expected Mi or Gi"},
-		"Secret without a key":    {"beaconApiSecret.name=b", "beaconApiSecret: set name together with urlsKey"},
-		"key without a Secret":    {"deposits.executionRpcSecret.urlsKey=u", "deposits.executionRpcSecret: set name together"},
-		"Secret without nodes":    {"beaconApiSecret.name=b,beaconApiSecret.urlsKey=u", "beaconApiSecret needs beaconApi"},
-		"no network for money":    {"deposits.executionRpc={http://geth:8545}", "needs network.name"},
+		"Secret without a key": {
+			"beaconApiSecret.name=b",
+			"beaconApiSecret: set name together with urlsKey",
+		},
+		"key without a Secret": {
+			"deposits.executionRpcSecret.urlsKey=u",
+			"deposits.executionRpcSecret: set name together",
+		},
+		"Secret without nodes": {
+			"beaconApiSecret.name=b,beaconApiSecret.urlsKey=u",
+			"beaconApiSecret needs beaconApi",
+		},
+		"no network for money": {"deposits.executionRpc={http://geth:8545}", "needs network.name"},
 		"no withdrawals": {
-			"network.name=hoodi,deposits.executionRpc={http://geth:8545}", "set either deposits.withdrawalAddress or deposits.blsWithdrawal",
+			"network.name=hoodi,deposits.executionRpc={http://geth:8545}",
+			"set either deposits.withdrawalAddress or deposits.blsWithdrawal",
 		},
 		"no payer": {
-			"network.name=hoodi,deposits.executionRpc={http://geth:8545},deposits.blsWithdrawal=true",
+			"network.name=hoodi,deposits.executionRpc={http://geth:8545}," +
+				"deposits.blsWithdrawal=true",
 			"set either deposits.funding.secret or deposits.funding.signer",
 		},
 		"too few beacon nodes": {
-			"signer.enabled=true,network.name=hoodi,beaconApi=http://beacon:5052,signer.confirmAttestations=2", "majority of the 1 beacon nodes",
+			"signer.enabled=true,network.name=hoodi,beaconApi=http://beacon:5052," +
+				"signer.confirmAttestations=2",
+			"majority of the 1 beacon nodes",
 		},
-		"beacon of nowhere":       {"beaconApi=http://beacon:5052", "needs network.name"},
-		"backups to nowhere":      {"backups.every=1h", "backups.every and backups.to must be set together"},
-		"a folder's bucket":       {"backups.every=1h,backups.to=/srv/backups,backups.s3.region=eu", "needs backups.to s3://BUCKET/PREFIX"},
+		"beacon of nowhere": {"beaconApi=http://beacon:5052", "needs network.name"},
+		"backups to nowhere": {
+			"backups.every=1h",
+			"backups.every and backups.to must be set together",
+		},
+		"a folder's bucket": {
+			"backups.every=1h,backups.to=/srv/backups,backups.s3.region=eu",
+			"needs backups.to s3://BUCKET/PREFIX",
+		},
 		"backups over plain HTTP": {"backups.s3.endpoint=http://s3.test", "'/backups/s3/endpoint'"},
-		"unknown custom network":  {"network.name=custom", "chainId, depositContract and forkVersion are required"},
-		"too short a lease":       {"network.name=hoodi,witness.leaseDuration=1m59.5s", "witness.leaseDuration 1m59.5s: expected at least 3m"},
-		"a selector's label":      {`podLabels.app\.kubernetes\.io/instance=x`, "podLabels: app.kubernetes.io/instance is reserved"},
-		"the leader's label":      {`podLabels.keysteward\.io/role=leader`, "podLabels: keysteward.io/role is reserved"},
-		"the chart's annotation":  {`podAnnotations.keysteward\.io/configuration=x`, "podAnnotations: keysteward.io/configuration"},
+		"unknown custom network": {
+			"network.name=custom",
+			"chainId, depositContract and forkVersion are required",
+		},
+		"too short a lease": {
+			"network.name=hoodi,witness.leaseDuration=1m59.5s",
+			"witness.leaseDuration 1m59.5s: expected at least 3m",
+		},
+		"a selector's label": {
+			`podLabels.app\.kubernetes\.io/instance=x`,
+			"podLabels: app.kubernetes.io/instance is reserved",
+		},
+		"the leader's label": {
+			`podLabels.keysteward\.io/role=leader`,
+			"podLabels: keysteward.io/role is reserved",
+		},
+		"the chart's annotation": {
+			`podAnnotations.keysteward\.io/configuration=x`,
+			"podAnnotations: keysteward.io/configuration",
+		},
 		"volumes that move":       {"persistence.whenScaled=Move", "'/persistence/whenScaled'"},
 		"metrics without a token": {"metrics.serviceMonitor.enabled=true", "needs tokenSecret"},
 	}
@@ -100,21 +152,29 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 func TestLeaseDurationIsParsedLikeInTheServer(t *testing.T) {
 	t.Parallel()
 	for _, set := range []string{
-		"witness.leaseDuration=3m", "witness.leaseDuration=0.05h", "witness.leaseDuration=2m60s", "witness.leaseDuration=0s",
+		"witness.leaseDuration=3m",
+		"witness.leaseDuration=0.05h",
+		"witness.leaseDuration=2m60s",
+		"witness.leaseDuration=0s",
 	} {
 		_, _ = rendered(t, "--set", set)
 	}
-	rendered(t,
-		"--set",
-		"witness.leaseDuration=40s,network.name=custom,network.custom.chainId=5,network.custom.forkVersion=0x00000005,"+
-			"network.custom.depositContract=0x00000000219ab540356cBB839Cbe05303d7705Fa")
+	rendered(t, "--set", "witness.leaseDuration=40s,network.name=custom,"+
+		"network.custom.chainId=5,network.custom.forkVersion=0x00000005,"+
+		"network.custom.depositContract=0x00000000219ab540356cBB839Cbe05303d7705Fa")
 }
 
 func TestReleasesShareNoClusterWideObjects(t *testing.T) {
 	t.Parallel()
 	seen := map[string]string{}
-	for _, release := range [][2]string{{"a", "b-c"}, {"a-b", "c"}, {"a", "b-c-clouds"}, {"a-b", "c-clouds"}} {
-		text, err := run(t, nil, programs.Path(t, "helm"), "template", "r", chart, "--namespace", release[0],
+	for _, release := range [][2]string{
+		{"a", "b-c"},
+		{"a-b", "c"},
+		{"a", "b-c-clouds"},
+		{"a-b", "c-clouds"},
+	} {
+		text, err := run(t, nil, programs.Path(t, "helm"), "template", "r", chart,
+			"--namespace", release[0],
 			"--set", "logicalClouds.enabled=true,fullnameOverride="+release[1])
 		require.NoError(t, err, text)
 		for _, o := range parse(t, text) {
@@ -141,7 +201,8 @@ func TestJobDoesNotCreateSecretsOfTheOperator(t *testing.T) {
 	own := args("secrets.apiTls=api,secrets.raftTls=raft")
 	require.Contains(t, own, "--given=api,raft")
 	require.NotContains(t, strings.Join(own, " "), "--admin")
-	require.NotContains(t, strings.Join(args("secrets.apiTls=api,certManager.enabled=true"), " "), "--given", "cert-manager creates it")
+	managed := args("secrets.apiTls=api,certManager.enabled=true")
+	require.NotContains(t, strings.Join(managed, " "), "--given", "cert-manager creates it")
 }
 
 func TestStatefulSet(t *testing.T) {
@@ -154,33 +215,48 @@ func TestStatefulSet(t *testing.T) {
 			require.Equal(t, "keysteward", set.Name)
 			require.Equal(t, appsv1.ParallelPodManagement, set.Spec.PodManagementPolicy)
 			require.Equal(t, "keysteward-peers", set.Spec.ServiceName)
-			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType, set.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled,
+			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
+				set.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled,
 				"scaling to 0 must not delete data")
-			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType, set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted)
+			require.Equal(t, appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
+				set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted)
 			server := set.Spec.Template.Spec.Containers[0]
 			pause := server.Lifecycle.PreStop.Sleep.Seconds
 			require.Positive(t, pause, "Services stop sending before the listener closes")
-			require.Greater(t, *set.Spec.Template.Spec.TerminationGracePeriodSeconds, pause+10, "--shutdown-timeout fits in")
-			require.Equal(t, "/livez", server.LivenessProbe.HTTPGet.Path, "a restart does not help without a leader")
+			require.Greater(t, *set.Spec.Template.Spec.TerminationGracePeriodSeconds, pause+10,
+				"--shutdown-timeout fits in")
+			require.Equal(t, "/livez", server.LivenessProbe.HTTPGet.Path,
+				"a restart does not help without a leader")
 			require.Equal(t, "/livez", server.StartupProbe.HTTPGet.Path)
 			require.Equal(t, "/readyz", server.ReadinessProbe.HTTPGet.Path)
-			for _, probe := range []*corev1.Probe{server.LivenessProbe, server.StartupProbe, server.ReadinessProbe} {
+			for _, probe := range []*corev1.Probe{
+				server.LivenessProbe,
+				server.StartupProbe,
+				server.ReadinessProbe,
+			} {
 				require.Equal(t, corev1.URISchemeHTTPS, probe.HTTPGet.Scheme)
 			}
-			require.False(t, *set.Spec.Template.Spec.EnableServiceLinks, "KEYSTEWARD_… of Services would be flags")
+			require.False(t, *set.Spec.Template.Spec.EnableServiceLinks,
+				"KEYSTEWARD_… of Services would be flags")
 			require.NotNil(t, set.Spec.Template.Spec.Affinity.PodAntiAffinity)
 			require.NotEmpty(t, set.Spec.Template.Spec.TopologySpreadConstraints)
-			require.Equal(t, int32(1), only[policyv1.PodDisruptionBudget](t, objects, "PodDisruptionBudget").Spec.MaxUnavailable.IntVal)
+			budget := only[policyv1.PodDisruptionBudget](t, objects, "PodDisruptionBudget")
+			require.Equal(t, int32(1), budget.Spec.MaxUnavailable.IntVal)
 		})
 	}
 }
 
 func TestHeapLimitIsNineTenthsOfTheContainers(t *testing.T) {
 	t.Parallel()
-	for limit, want := range map[string]string{"1Gi": "921MiB", "512Mi": "460MiB", "12Gi": "11059MiB"} {
+	for limit, want := range map[string]string{
+		"1Gi":   "921MiB",
+		"512Mi": "460MiB",
+		"12Gi":  "11059MiB",
+	} {
 		objects, _ := rendered(t, "--set", "resources.limits.memory="+limit)
-		require.Contains(t, only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec.Containers[0].Env,
-			corev1.EnvVar{Name: "GOMEMLIMIT", Value: want})
+		set := only[appsv1.StatefulSet](t, objects, "StatefulSet")
+		env := set.Spec.Template.Spec.Containers[0].Env
+		require.Contains(t, env, corev1.EnvVar{Name: "GOMEMLIMIT", Value: want})
 	}
 }
 
@@ -209,15 +285,19 @@ func TestRemoteSignerIsReachable(t *testing.T) {
 	server := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec.Containers[0]
 	require.Contains(t, server.Ports, corev1.ContainerPort{Name: "signer", ContainerPort: 9000})
 	for _, s := range of[corev1.Service](t, objects, "Service") {
-		open := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 9000 })
+		open := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
+			return p.Port == 9000
+		})
 		require.Equal(t, s.Name == "keysteward", open, s.Name)
 	}
-	for _, p := range of[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy") {
-		require.True(t, slices.ContainsFunc(p.Spec.Ingress[0].Ports, func(p networkingv1.NetworkPolicyPort) bool {
-			return p.Port != nil && p.Port.String() == "signer"
-		}))
+	isSigner := func(p networkingv1.NetworkPolicyPort) bool {
+		return p.Port != nil && p.Port.String() == "signer"
 	}
-	require.Equal(t, ":9000", only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SIGNER_ADDR"])
+	for _, p := range of[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy") {
+		require.True(t, slices.ContainsFunc(p.Spec.Ingress[0].Ports, isSigner))
+	}
+	require.Equal(t, ":9000",
+		only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SIGNER_ADDR"])
 }
 
 func TestPermissionsAreMinimal(t *testing.T) {
@@ -235,17 +315,21 @@ func TestPermissionsAreMinimal(t *testing.T) {
 			}
 			for role, list := range rules {
 				for _, rule := range list {
-					for _, word := range slices.Concat(rule.APIGroups, rule.Resources, rule.Verbs, rule.NonResourceURLs) {
+					words := slices.Concat(
+						rule.APIGroups, rule.Resources, rule.Verbs, rule.NonResourceURLs)
+					for _, word := range words {
 						require.NotContains(t, word, "*", role)
 					}
 					if role == "keysteward:keysteward:clouds" {
 						continue
 					}
 					require.NotContains(t, rule.Resources, "certificatesigningrequests", role)
-					if role != "keysteward/keysteward-init" && role != "keysteward/keysteward-renew" {
+					if role != "keysteward/keysteward-init" &&
+						role != "keysteward/keysteward-renew" {
 						require.NotContains(t, rule.Resources, "secrets", role)
 					}
-					if slices.Contains(rule.Verbs, "patch") && slices.Contains(rule.Resources, "pods") {
+					if slices.Contains(rule.Verbs, "patch") &&
+						slices.Contains(rule.Resources, "pods") {
 						require.Len(t, rule.ResourceNames, 7, role)
 					}
 				}
@@ -253,10 +337,12 @@ func TestPermissionsAreMinimal(t *testing.T) {
 			require.Equal(t, name == "everything", rules["keysteward:keysteward:clouds"] != nil)
 			bound := of[rbacv1.ClusterRoleBinding](t, objects, "ClusterRoleBinding")
 			for _, b := range bound {
-				require.Equal(t, b.RoleRef.Name == "keysteward:keysteward:clouds", b.Subjects[0].Name == "keysteward-clouds")
+				require.Equal(t, b.RoleRef.Name == "keysteward:keysteward:clouds",
+					b.Subjects[0].Name == "keysteward-clouds")
 			}
 			watched := rules["validators/keysteward:keysteward"]
-			require.Equal(t, name == "everything", watched != nil, "pods are visible only in the allowed namespaces")
+			require.Equal(t, name == "everything", watched != nil,
+				"pods are visible only in the allowed namespaces")
 		})
 	}
 }
@@ -264,7 +350,12 @@ func TestPermissionsAreMinimal(t *testing.T) {
 func TestCodesExcludedFromAlertsExist(t *testing.T) {
 	t.Parallel()
 	source := goSource(t, "api", "node")
-	for _, code := range []string{"insufficient-funds", "daily-limit", "deposits-off", "deposits-unconfigured"} {
+	for _, code := range []string{
+		"insufficient-funds",
+		"daily-limit",
+		"deposits-off",
+		"deposits-unconfigured",
+	} {
 		require.Contains(t, source, `"`+code+`"`)
 	}
 }
@@ -275,14 +366,15 @@ func goSource(t *testing.T, folders ...string) string {
 	var all strings.Builder
 	module := os.DirFS(filepath.Join("..", ".."))
 	for _, folder := range folders {
-		require.NoError(t, fs.WalkDir(module, folder, func(path string, _ fs.DirEntry, err error) error {
+		err := fs.WalkDir(module, folder, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
 			text, err := fs.ReadFile(module, path)
 			all.Write(text)
 			return err
-		}))
+		})
+		require.NoError(t, err)
 	}
 	return all.String()
 }
@@ -302,12 +394,18 @@ func TestCertManagerCertificatesHaveTheNamesOfTheJobs(t *testing.T) {
 	}
 	require.Len(t, hosts, 7)
 	for _, service := range of[corev1.Service](t, own, "Service") {
-		for _, suffix := range []string{"", ".keysteward", ".keysteward.svc", ".keysteward.svc.cluster.local"} {
+		for _, suffix := range []string{
+			"",
+			".keysteward",
+			".keysteward.svc",
+			".keysteward.svc.cluster.local",
+		} {
 			require.Contains(t, api, service.Name+suffix)
 		}
 	}
 	for _, peer := range hosts {
-		require.True(t, strings.HasSuffix(peer, ".keysteward-peers.keysteward.svc.cluster.local"), "as members advertise themselves")
+		require.True(t, strings.HasSuffix(peer, ".keysteward-peers.keysteward.svc.cluster.local"),
+			"as members advertise themselves")
 	}
 	names := map[string][]any{}
 	for _, o := range theirs {

@@ -19,8 +19,15 @@ import (
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
-// TestWholeLife runs its steps on one cluster. After each step, members, Kubernetes and keystores must agree
-// on the holders of all keys.
+// This file proves that the Helm chart works in a real Kubernetes cluster with two nodes, and that
+// no key is in two validator pods at once. It installs the chart, and then kills, evicts,
+// disconnects and scales servers, validators and nodes. [site.agree] compares the allocations with
+// the keystores in the pods, and checks that no key was ever in two places.
+//
+// The steps build on each other, so the first failure ends the test.
+
+// TestWholeLife runs its steps on one cluster. After each step, members, Kubernetes and keystores
+// must agree on the holders of all keys.
 func TestWholeLife(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openSite(t)
 	s.clear(t)
@@ -58,7 +65,8 @@ func (s *site) clear(t *testing.T) {
 	for _, namespace := range []string{validators, system} {
 		s.kubectl(t, "delete", "namespace", namespace, "--ignore-not-found", "--timeout=90s")
 	}
-	s.kubectl(t, "delete", "clusterrole,clusterrolebinding", "-l", "app.kubernetes.io/instance="+system)
+	s.kubectl(t, "delete", "clusterrole,clusterrolebinding",
+		"-l", "app.kubernetes.io/instance="+system)
 	nodes, err := read[corev1.NodeList](t.Context(), s, "get", "nodes")
 	require.NoError(t, err)
 	for _, node := range nodes.Items {
@@ -79,8 +87,14 @@ func (s *site) tell(t *testing.T) {
 		{"get", "nodes,pods,pvc", "-A", "-o", "wide"},
 		{"get", "events", "-A", "--sort-by=.lastTimestamp", "--field-selector=type=Warning"},
 		{"logs", "-n", system, "-l", "app.kubernetes.io/component=server", "--tail=15", "--prefix"},
-		{"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators", "-c", "keys", "--tail=10", "--prefix"},
-		{"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators", "-c", "hold", "--tail=20", "--prefix"},
+		{
+			"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators",
+			"-c", "keys", "--tail=10", "--prefix",
+		},
+		{
+			"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators",
+			"-c", "hold", "--tail=20", "--prefix",
+		},
 	} {
 		out, err := s.try(t.Context(), "", "bin/tools/kubectl", args...)
 		t.Logf("kubectl %s\n%s %v", strings.Join(args, " "), out, err)
@@ -96,12 +110,14 @@ func install(t *testing.T, s *site) {
 	s.kubectl(t, "apply", "-f", "cluster/deploy/e2e/testdata/validators/namespace.yaml")
 	chain := s.startChain(t, s.createFundingAccount(t))
 	s.kubectl(t, "create", "secret", "generic", "execution", "-n", system,
-		"--from-literal=urls="+chain.RPC()+"\n", "--from-literal=headers=X-Api-Key: only-for-this-test\n")
+		"--from-literal=urls="+chain.RPC()+"\n",
+		"--from-literal=headers=X-Api-Key: only-for-this-test\n")
 	// The members are on node-1, so that the other can be lost without them.
 	s.kubectl(t, "cordon", "node-2")
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	require.NoError(t, os.WriteFile(values, []byte(s.values(t, chain)), 0o600))
-	s.run(t, "bin/tools/helm", "install", "keysteward", "cluster/deploy/chart", "-n", system, "-f", values)
+	s.run(t, "bin/tools/helm", "install", "keysteward", "cluster/deploy/chart", "-n", system,
+		"-f", values)
 	s.awaitAll(t, system, "keysteward")
 	s.fetchAccess(t)
 	s.whole(t, 3)
@@ -114,9 +130,12 @@ func (s *site) values(t *testing.T, chain *devchain.Chain) string {
 	t.Helper()
 	template, err := os.ReadFile("testdata/values.yaml")
 	require.NoError(t, err)
-	return strings.NewReplacer("@CHAIN_ID@", strconv.FormatUint(chain.ChainID(), 10), "@CONTRACT@", chain.DepositContract().Hex(),
+	return strings.NewReplacer(
+		"@CHAIN_ID@", strconv.FormatUint(chain.ChainID(), 10),
+		"@CONTRACT@", chain.DepositContract().Hex(),
 		"@FORK@", fmt.Sprintf("0x%x", devchain.ForkVersion),
-		"@GENESIS@", strconv.FormatInt(s.beacon.GenesisTime, 10)).Replace(string(template))
+		"@GENESIS@", strconv.FormatInt(s.beacon.GenesisTime, 10),
+	).Replace(string(template))
 }
 
 func firstKeys(t *testing.T, s *site) {
@@ -193,8 +212,8 @@ func (s *site) onNode2(t *testing.T) (first, second corev1.Pod) {
 	return s.pod(t, validators, "validators-1"), s.pod(t, validators, "validators-2")
 }
 
-// nodeCutOff disconnects a node whose containers keep running, and force-deletes one of its pods. No other
-// pod may get their keys.
+// nodeCutOff disconnects a node whose containers keep running, and force-deletes one of its pods.
+// No other pod may get their keys.
 func nodeCutOff(t *testing.T, s *site) {
 	t.Helper()
 	forced, waiting := s.onNode2(t)
@@ -204,11 +223,13 @@ func nodeCutOff(t *testing.T, s *site) {
 	s.kubectl(t, "delete", "pod", forced.Name, "-n", validators, "--force", "--grace-period=0")
 	s.awaitResting(t, forced)
 
-	// The old pod still signs long after its successor was started, so the successor must have no keys.
-	await(t, time.Minute, "node-2 is not ready, its pods are being deleted", func(c *assert.CollectT) {
-		pod := s.pod(t, validators, waiting.Name)
-		require.NotNil(c, pod.DeletionTimestamp)
-	})
+	// The old pod still signs long after its successor was started, so the successor must have no
+	// keys.
+	await(t, time.Minute, "node-2 is not ready, its pods are being deleted",
+		func(c *assert.CollectT) {
+			pod := s.pod(t, validators, waiting.Name)
+			require.NotNil(c, pod.DeletionTimestamp)
+		})
 	signed := s.lastSign(t, string(forced.UID))
 	await(t, 10*time.Second, "the one cut off signs on", func(c *assert.CollectT) {
 		require.Greater(c, s.lastSign(t, string(forced.UID)), signed+2*time.Second)
@@ -216,16 +237,19 @@ func nodeCutOff(t *testing.T, s *site) {
 	require.False(t, ready(s.pod(t, validators, forced.Name)))
 	assigned, err := s.assignments(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, wire.AllocationStateHeld, assigned[waiting.Name].State, "one that is being deleted holds its keys")
+	require.Equal(t, wire.AllocationStateHeld, assigned[waiting.Name].State,
+		"one that is being deleted holds its keys")
 	s.signedOnce(t)
 
-	// The node reconnects. Its kubelet terminates both pods, but reports only the one that was not force-deleted.
+	// The node reconnects. Its kubelet terminates both pods, but reports only the one that was not
+	// force-deleted.
 	s.run(t, "scripts/node", "up", s.dir)
 	s.awaitReady(t, validators, waiting.Name, string(waiting.UID))
 	s.awaitResting(t, forced)
 	s.kubectl(t, "uncordon", "node-2")
 	s.awaitSilent(t, forced)
-	s.keysteward(t, "release", "--namespace", validators, "--pod", forced.Name, "--pod-uid", string(forced.UID), "--confirm-stopped")
+	s.keysteward(t, "release", "--namespace", validators, "--pod", forced.Name,
+		"--pod-uid", string(forced.UID), "--confirm-stopped")
 	s.awaitReady(t, validators, forced.Name, string(forced.UID))
 	require.Equal(t, before, s.agree(t))
 }
@@ -257,15 +281,17 @@ func (s *site) awaitSilent(t *testing.T, pod corev1.Pod) {
 	})
 }
 
-// nodeOff simulates a power loss. The out-of-service taint of an operator is the proof that frees its keys.
+// nodeOff simulates a power loss. The out-of-service taint of an operator is the proof that frees
+// its keys.
 func nodeOff(t *testing.T, s *site) {
 	t.Helper()
 	lost, _ := s.onNode2(t)
 	before := s.agree(t)
 	s.run(t, "scripts/node", "off", s.dir, "2")
-	await(t, time.Minute, "node-2 is not ready, its pods are being deleted", func(c *assert.CollectT) {
-		require.NotNil(c, s.pod(t, validators, lost.Name).DeletionTimestamp)
-	})
+	await(t, time.Minute, "node-2 is not ready, its pods are being deleted",
+		func(c *assert.CollectT) {
+			require.NotNil(c, s.pod(t, validators, lost.Name).DeletionTimestamp)
+		})
 	assigned, err := s.assignments(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, wire.AllocationStateHeld, assigned[lost.Name].State)
@@ -322,22 +348,23 @@ func drained(t *testing.T, s *site) {
 	s.kubectl(t, "uncordon", "node-1")
 }
 
-// leasesRunOut disconnects a node with leases enabled: the sidecar stops the unreachable validator, and
-// another one gets its keys after the lease has expired.
+// leasesRunOut disconnects a node with leases enabled: the sidecar stops the unreachable validator,
+// and another one gets its keys after the lease has expired.
 func leasesRunOut(t *testing.T, s *site) {
 	t.Helper()
 	s.kubectl(t, "cordon", "node-2") // no members there
-	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system, "--reuse-values",
-		"--set", "witness.leaseDuration=45s")
+	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system,
+		"--reuse-values", "--set", "witness.leaseDuration=45s")
 	s.awaitAll(t, system, "keysteward")
 	s.kubectl(t, "uncordon", "node-2")
 	lost, _ := s.onNode2(t)
 	before := s.agree(t)
-	await(t, time.Minute, "its sidecar has found out that there are leases now", func(c *assert.CollectT) {
-		assigned, err := s.assignments(t.Context())
-		require.NoError(c, err)
-		require.Positive(c, assigned[lost.Name].LeaseEndsInMs)
-	})
+	await(t, time.Minute, "its sidecar has found out that there are leases now",
+		func(c *assert.CollectT) {
+			assigned, err := s.assignments(t.Context())
+			require.NoError(c, err)
+			require.Positive(c, assigned[lost.Name].LeaseEndsInMs)
+		})
 
 	s.kubectl(t, "cordon", "node-2")
 	s.run(t, "scripts/node", "cut", s.dir, "2")

@@ -19,17 +19,24 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
+// This file runs the chaos test under go test, one subtest for each phase. It starts three real
+// servers and geth, injects faults (run.go), and requires that the audit finds no violation
+// (audit.go). A run with a violation is never repeated. A run that could not judge fails too, once
+// its attempts are used up.
+
 // budget is the duration of the fault injection. With start and audit, the test takes two minutes.
 const budget = 75 * time.Second
 
-// attempts limits the runs of a phase. Only a run that found no violation and had too little evidence is repeated.
+// attempts limits the runs of a phase. Only a run that found no violation and had too little
+// evidence is repeated.
 const attempts = 3
 
 // notableLine matches a crash with the top of its stack, or a line about an error or an election.
-var notableLine = regexp.MustCompile(`(?m)^(panic|fatal error):.*(\n.*){0,40}|^.*(level=ERROR|election|leadership).*$`)
+var notableLine = regexp.MustCompile(`(?m)^(panic|fatal error):.*(\n.*){0,40}` +
+	`|^.*(level=ERROR|election|leadership).*$`)
 
-// A cluster violates no guarantee under random faults. CHAOS_DURATION and CHAOS_SEED change duration and seed. The
-// default seed is random and printed.
+// A cluster violates no guarantee under random faults. CHAOS_DURATION and CHAOS_SEED change
+// duration and seed. The default seed is random and printed.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	for _, phase := range []string{phaseFaults, phaseDuties, phaseRestores} {
@@ -43,9 +50,17 @@ func TestChaos(t *testing.T) {
 func runPhase(t *testing.T, phase string) {
 	t.Helper()
 	p := program{
-		keysteward: programs.Path(t, "keysteward-failpoints"), geth: programs.Path(t, "geth"), nodes: 3, duration: budget,
-		seed: uint64(time.Now().UnixNano()), gap: 2 * time.Second, think: 50 * time.Millisecond,
-		keep: filepath.Join(t.TempDir(), "chaos"), disks: mayMount(), noLoops: faults.CheckLoopDisks(), phase: phase,
+		keysteward: programs.Path(t, "keysteward-failpoints"),
+		geth:       programs.Path(t, "geth"),
+		nodes:      3,
+		duration:   budget,
+		seed:       uint64(time.Now().UnixNano()),
+		gap:        2 * time.Second,
+		think:      50 * time.Millisecond,
+		keep:       filepath.Join(t.TempDir(), "chaos"),
+		disks:      mayMount(),
+		noLoops:    faults.CheckLoopDisks(),
+		phase:      phase,
 	}
 	var err error
 	if text := os.Getenv("CHAOS_DURATION"); text != "" {
@@ -78,7 +93,8 @@ func runPhase(t *testing.T, phase string) {
 	for i := range p.nodes {
 		log, _ := os.ReadFile(filepath.Join(dir, "cluster", "n"+strconv.Itoa(i+1), "log"))
 		lines := notableLine.FindAllString(string(log), -1)
-		t.Logf("last errors and elections of n%d:\n%s", i+1, strings.Join(lines[max(0, len(lines)-40):], "\n"))
+		t.Logf("last errors and elections of n%d:\n%s",
+			i+1, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 	}
 	t.Log(out.String())
 	require.NotErrorIs(t, err, errViolations)

@@ -16,6 +16,11 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
+// This file proves that a new leader finishes what its predecessor began for a logical cloud. Real
+// server processes stop at failpoints, and are killed or paused there. Afterwards the kubeconfigs
+// must work, every CSR must have its certificate, and termination must leave no object behind. A
+// replay of the Raft log shows that no generation of a cloud ever had two keys.
+
 // cloudCrashTest is a cluster whose leaders stop at failpoints of cloud actions.
 type cloudCrashTest struct {
 	*cloudTest
@@ -45,7 +50,8 @@ func TestCloudsSurviveTheirLeaders(t *testing.T) {
 	}
 	for i, cloud := range clouds.Failpoints() {
 		if points := clouds.RemovalFailpoints(); i < len(points) {
-			d.killAtFailpoint(t, d.points, points[i], d.actUntilFailpoint(points[i], string(cloud), client.Terminate))
+			stopped := d.actUntilFailpoint(points[i], string(cloud), client.Terminate)
+			d.killAtFailpoint(t, d.points, points[i], stopped)
 		} else {
 			d.act(string(cloud), client.Terminate)
 		}
@@ -60,8 +66,13 @@ func TestCloudsSurviveTheirLeaders(t *testing.T) {
 	requireOneKeyEach(t, d.Path(nodeName(0), "data"), 2*len(clouds.Failpoints()))
 }
 
-// actUntilFailpoint starts an action and returns the index of the node that stopped at the failpoint.
-func (d *cloudCrashTest) actUntilFailpoint(point failpoint.Name, cloud string, action client.CloudAction) (node int) {
+// actUntilFailpoint starts an action and returns the index of the node that stopped at the
+// failpoint.
+func (d *cloudCrashTest) actUntilFailpoint(
+	point failpoint.Name,
+	cloud string,
+	action client.CloudAction,
+) (node int) {
 	t := d.t
 	t.Helper()
 	require.NoError(t, d.points.Arm(point))
@@ -84,7 +95,8 @@ func (d *cloudCrashTest) requireInstantiated(cloud string) {
 			if generation := r.Labels["keysteward.io/generation"]; requests[generation] == "" {
 				requests[generation] = string(r.Spec.Request)
 			} else {
-				require.Equal(t, requests[generation], string(r.Spec.Request), "a second key in %s", place)
+				require.Equal(t, requests[generation], string(r.Spec.Request),
+					"a second key in %s", place)
 			}
 		}
 	}

@@ -16,6 +16,12 @@ import (
 	"github.com/keysteward/keysteward/client/keystore"
 )
 
+// This file proves that killing the leader neither repeats nor loses a deposit. Four pods request
+// keys from a local cluster of real processes, and the leader gets SIGKILL once a deposit is
+// signed. Every request must still succeed, and the chain must have exactly one deposit for each
+// key. After the killed node has restarted, every node must list the keys and sign, and the
+// followers must redirect.
+
 func TestLeaderIsKilledDuringDeposits(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -29,14 +35,18 @@ func TestLeaderIsKilledDuringDeposits(t *testing.T) {
 	ends := make(chan error, pods)
 	for i := range pods {
 		go func() {
-			_, err := l.keysteward("allocate", "--pod", "p"+strconv.Itoa(i), "--keys", strconv.Itoa(each),
-				"--out", out(i), "--layout", string(keystore.Layouts()[i]))
+			_, err := l.keysteward("allocate",
+				"--pod", "p"+strconv.Itoa(i),
+				"--keys", strconv.Itoa(each),
+				"--out", out(i),
+				"--layout", string(keystore.Layouts()[i]))
 			ends <- err
 		}()
 	}
 	// Some deposits are signed, but not all keys are deposited.
-	require.Eventually(t, func() bool { return len(depositEvents(t, l.file().Chain)) > 0 || depositsBegun(t, l) > 0 },
-		patience, 5*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return len(depositEvents(t, l.file().Chain)) > 0 || depositsBegun(t, l) > 0
+	}, patience, 5*time.Millisecond)
 	killed := l.leader()
 	require.NoError(t, syscall.Kill(killed.PID, syscall.SIGKILL))
 	for range pods {
@@ -90,7 +100,8 @@ func requireFollowersRedirect(t *testing.T, l *launcherProcess) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // once all nodes know the leader
 		var statuses []int
 		for _, n := range file.Nodes {
-			status, _ := ask(t, http.MethodGet, n.API+"/v1/keys?consistency=linearizable", file.AdminTokenFile, asJSON, nil)
+			status, _ := ask(t, http.MethodGet, n.API+"/v1/keys?consistency=linearizable",
+				file.AdminTokenFile, asJSON, nil)
 			statuses = append(statuses, status)
 		}
 		assert.ElementsMatch(c, want, statuses)
@@ -104,7 +115,8 @@ func requireEveryNodeSigns(t *testing.T, l *launcherProcess) {
 	slot := chain.Slot(time.Now())
 	for node := range pod.file.Nodes {
 		pod.signs(node, pod.keys[0], chain.Attestation(slot, 0))
-		refusal := pod.refused(node, pod.keys[0], chain.Attestation(slot, 1), http.StatusPreconditionFailed)
+		refusal := pod.refused(node, pod.keys[0], chain.Attestation(slot, 1),
+			http.StatusPreconditionFailed)
 		require.Contains(t, refusal, "could be slashed")
 	}
 }
@@ -112,7 +124,8 @@ func requireEveryNodeSigns(t *testing.T, l *launcherProcess) {
 // depositsBegun counts deposits that the cluster has signed.
 func depositsBegun(t *testing.T, l *launcherProcess) (count int) {
 	t.Helper()
-	status, answer := ask(t, http.MethodGet, l.leader().API+"/v1/deposits", l.file().AdminTokenFile, asJSON, nil)
+	status, answer := ask(t, http.MethodGet, l.leader().API+"/v1/deposits",
+		l.file().AdminTokenFile, asJSON, nil)
 	var page wire.DepositPage
 	if status != http.StatusOK || json.Unmarshal(answer, &page) != nil {
 		return 0

@@ -27,13 +27,22 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// These tests prove that the remote signer's slashing protection belongs to the cluster, not to a
+// node or a pod. They start three real server processes, and send requests as validator clients do:
+//
+//   - Every node refuses an attestation that conflicts with a signed one, also after the key has
+//     moved to another pod. The former holder is refused too.
+//   - A node without a majority refuses a new attestation, within the time that a client waits.
+//   - A sealed node refuses to sign, while the others continue.
+
 // answerTime is how long validator clients wait at least.
 const answerTime = 3 * time.Second
 
 // health returns what a signer answers on /healthcheck.
 func (p *signingPod) health(node int) (status int, outcome string) {
 	p.t.Helper()
-	status, body := ask(p.t, http.MethodGet, p.file.Nodes[node].Signer+"/healthcheck", "", asJSON, nil)
+	url := p.file.Nodes[node].Signer + "/healthcheck"
+	status, body := ask(p.t, http.MethodGet, url, "", asJSON, nil)
 	var answer struct{ Status string }
 	_ = json.Unmarshal(body, &answer) // else there is no outcome
 	return status, answer.Status
@@ -64,7 +73,9 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 	for node := range 3 {
 		old.signs(node, old.keys[0], chain.Attestation(slot, 0))
 		old.signs(node, old.keys[1], chain.Block(slot, 0))
-		require.Contains(t, old.refused(node, old.keys[0], chain.Attestation(slot, 1), http.StatusPreconditionFailed), "could be slashed")
+		conflicting := chain.Attestation(slot, 1)
+		refusal := old.refused(node, old.keys[0], conflicting, http.StatusPreconditionFailed)
+		require.Contains(t, refusal, "could be slashed")
 	}
 	unknown := "0x" + strings.Repeat("ab", len(validator.PublicKey{}))
 	old.refused(1, unknown, chain.Attestation(slot, 0), http.StatusNotFound)
@@ -75,11 +86,14 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 	next := newSigningPod(t, l.Path(), "next")
 	require.Equal(t, old.keys, next.keys)
 	for node := range 3 {
-		require.Contains(t, next.refused(node, next.keys[0], chain.Attestation(slot, 1), http.StatusPreconditionFailed), "could be slashed",
-			"the history moves with the key")
+		conflicting := chain.Attestation(slot, 1)
+		refusal := next.refused(node, next.keys[0], conflicting, http.StatusPreconditionFailed)
+		require.Contains(t, refusal, "could be slashed", "the history moves with the key")
 		next.signs(node, next.keys[0], chain.Attestation(slot+chain.SlotsPerEpoch, 0))
 		for _, request := range [][]byte{chain.Attestation(slot, 0), chain.SyncMessage(slot)} {
-			require.Contains(t, old.refused(node, old.keys[0], request, http.StatusPreconditionFailed), "pod default/next holds the key now")
+			require.Contains(t,
+				old.refused(node, old.keys[0], request, http.StatusPreconditionFailed),
+				"pod default/next holds the key now")
 		}
 	}
 	next.requireMajority(l)
@@ -89,8 +103,15 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 // requireProxied sends many attestations at once through a proxy, which combines them.
 func (p *signingPod) requireProxied(slot int64) {
 	proxy, err := signerproxy.New(signerproxy.Config{
-		Client:    client.Config{Servers: p.file.Signers(), TokenFile: p.file.AdminTokenFile, CAFile: p.file.CAFile},
-		Namespace: defaultNamespace, Pod: p.name, PodUID: path.Base(p.user), Logger: slog.New(slog.DiscardHandler),
+		Client: client.Config{
+			Servers:   p.file.Signers(),
+			TokenFile: p.file.AdminTokenFile,
+			CAFile:    p.file.CAFile,
+		},
+		Namespace: defaultNamespace,
+		Pod:       p.name,
+		PodUID:    path.Base(p.user),
+		Logger:    slog.New(slog.DiscardHandler),
 	})
 	require.NoError(p.t, err)
 	listener, err := new(net.ListenConfig).Listen(p.t.Context(), "tcp", address(0))
@@ -110,8 +131,9 @@ func (p *signingPod) requireProxied(slot int64) {
 		answers[i] = httptest.NewRecorder()
 		all.Go(func() {
 			k := kinds[i%3]
-			proxy.ServeHTTP(answers[i],
-				httptest.NewRequestWithContext(p.t.Context(), http.MethodPost, "/api/v1/eth2/sign/"+k.key, bytes.NewReader(k.request)))
+			request := httptest.NewRequestWithContext(p.t.Context(), http.MethodPost,
+				"/api/v1/eth2/sign/"+k.key, bytes.NewReader(k.request))
+			proxy.ServeHTTP(answers[i], request)
 		})
 		if i == 0 { // its answer says that the node takes batches
 			all.Wait()
@@ -136,7 +158,8 @@ func (p *signingPod) requireChallenged() {
 	defer transport.CloseIdleConnections()
 	request := p.file.Beacon.SyncMessage(p.epoch(0))
 	try := func(authenticate func(*http.Request)) (status int, header http.Header, body string) {
-		r, err := http.NewRequestWithContext(p.t.Context(), http.MethodPost, p.file.Nodes[0].Signer+"/api/v1/eth2/sign/"+p.keys[0],
+		r, err := http.NewRequestWithContext(p.t.Context(), http.MethodPost,
+			p.file.Nodes[0].Signer+"/api/v1/eth2/sign/"+p.keys[0],
 			strings.NewReader(string(request)))
 		require.NoError(p.t, err)
 		authenticate(r)
@@ -194,7 +217,8 @@ func TestSealedNodeSignsNothing(t *testing.T) {
 	restart(wrong)
 	requireSealed(t, l, "wrong")
 	request := pod.file.Beacon.Attestation(pod.epoch(0), 0)
-	require.Contains(t, pod.refused(2, pod.keys[0], request, http.StatusInternalServerError), "sealed")
+	refusal := pod.refused(2, pod.keys[0], request, http.StatusInternalServerError)
+	require.Contains(t, refusal, "sealed")
 	status, outcome := pod.health(2)
 	require.Equal(t, "503 DOWN", fmt.Sprint(status, " ", outcome))
 	pod.signs(0, pod.keys[0], request)

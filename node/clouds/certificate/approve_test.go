@@ -13,8 +13,15 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
+// These tests prove that only the recorded CSR is approved. They build that CSR as Kubernetes would
+// store it, change one thing at a time, and require an error that names the change. They also make
+// the record itself wrong, and check the objects that are sent to Kubernetes. They need no
+// Kubernetes cluster.
+
 // held returns the recorded CSR as Kubernetes stores it, with a change.
-func held(change func(*certificates.CertificateSigningRequest)) *certificates.CertificateSigningRequest {
+func held(
+	change func(*certificates.CertificateSigningRequest),
+) *certificates.CertificateSigningRequest {
 	object := certificate.Object(wanted())
 	object.UID = "uid-1"
 	object.Spec.Username = "keysteward-registered"
@@ -27,9 +34,13 @@ func held(change func(*certificates.CertificateSigningRequest)) *certificates.Ce
 
 func set(kind certificates.RequestConditionType) func(*certificates.CertificateSigningRequest) {
 	return func(c *certificates.CertificateSigningRequest) {
-		c.Status.Conditions = append(c.Status.Conditions, certificates.CertificateSigningRequestCondition{
-			Type: kind, Status: core.ConditionTrue, Reason: "Because", Message: "of that",
-		})
+		condition := certificates.CertificateSigningRequestCondition{
+			Type:    kind,
+			Status:  core.ConditionTrue,
+			Reason:  "Because",
+			Message: "of that",
+		}
+		c.Status.Conditions = append(c.Status.Conditions, condition)
 	}
 }
 
@@ -37,14 +48,19 @@ func TestObject(t *testing.T) {
 	t.Parallel()
 	object := certificate.Object(wanted())
 	require.Equal(t, "kubernetes.io/kube-apiserver-client", object.Spec.SignerName)
-	require.Equal(t, []certificates.KeyUsage{"digital signature", "client auth"}, object.Spec.Usages)
+	require.Equal(t, []certificates.KeyUsage{"digital signature", "client auth"},
+		object.Spec.Usages)
 	require.Equal(t, int32(3600), *object.Spec.ExpirationSeconds)
 	require.Equal(t, map[string]string{
-		"app.kubernetes.io/managed-by": "keysteward", "keysteward.io/cluster-id": owner.ClusterID,
-		"keysteward.io/cloud": owner.CloudID(), "keysteward.io/generation": "3",
+		"app.kubernetes.io/managed-by": "keysteward",
+		"keysteward.io/cluster-id":     owner.ClusterID,
+		"keysteward.io/cloud":          owner.CloudID(),
+		"keysteward.io/generation":     "3",
 	}, object.Labels)
 	require.Equal(t, map[string]string{
-		"keysteward.io/project": "p", "keysteward.io/logical-cloud": "c", "keysteward.io/reference": "east",
+		"keysteward.io/project":       "p",
+		"keysteward.io/logical-cloud": "c",
+		"keysteward.io/reference":     "east",
 	}, object.Annotations)
 	for key, value := range object.Labels {
 		require.Empty(t, validation.IsQualifiedName(key))
@@ -67,9 +83,21 @@ func TestApprove(t *testing.T) {
 		"as it was made":      {nil, nil, ""},
 		"approved already":    {set(certificates.CertificateApproved), nil, ""},
 		"usages in any order": {func(o *object) { slices.Reverse(o.Spec.Usages) }, nil, ""},
-		"name":                {func(o *object) { o.Name = "other" }, certificate.ErrForeign, "metadata.name"},
-		"uid":                 {func(o *object) { o.UID = "uid-2" }, certificate.ErrReplaced, "metadata.uid"},
-		"no uid":              {func(o *object) { o.UID = "" }, certificate.ErrForeign, "metadata.uid"},
+		"name": {
+			func(o *object) { o.Name = "other" },
+			certificate.ErrForeign,
+			"metadata.name",
+		},
+		"uid": {
+			func(o *object) { o.UID = "uid-2" },
+			certificate.ErrReplaced,
+			"metadata.uid",
+		},
+		"no uid": {
+			func(o *object) { o.UID = "" },
+			certificate.ErrForeign,
+			"metadata.uid",
+		},
 		"another's bytes": {func(o *object) {
 			der, err := certificate.Request(bobKey(), wanted().CommonName)
 			require.NoError(t, err)
@@ -80,20 +108,79 @@ func TestApprove(t *testing.T) {
 			require.NoError(t, err)
 			o.Spec.Request = certificate.RequestPEM(der)
 		}, certificate.ErrForeign, "spec.request"},
-		"a byte more":      {func(o *object) { o.Spec.Request = append(o.Spec.Request, '\n') }, certificate.ErrForeign, "spec.request"},
-		"no bytes":         {func(o *object) { o.Spec.Request = nil }, certificate.ErrForeign, "spec.request"},
-		"signer":           {func(o *object) { o.Spec.SignerName = "kubernetes.io/kubelet-serving" }, certificate.ErrForeign, "spec.signerName"},
-		"a usage more":     {func(o *object) { o.Spec.Usages = append(o.Spec.Usages, "server auth") }, certificate.ErrForeign, "spec.usages"},
-		"a usage less":     {func(o *object) { o.Spec.Usages = o.Spec.Usages[:1] }, certificate.ErrForeign, "spec.usages"},
-		"expiration":       {func(o *object) { o.Spec.ExpirationSeconds = &seconds }, certificate.ErrForeign, "spec.expirationSeconds"},
-		"no expiration":    {func(o *object) { o.Spec.ExpirationSeconds = nil }, certificate.ErrForeign, "spec.expirationSeconds"},
-		"no labels":        {func(o *object) { o.Labels = nil }, certificate.ErrForeign, "managed-by"},
-		"cluster's label":  {func(o *object) { o.Labels[certificate.LabelClusterID] = "x" }, certificate.ErrForeign, "keysteward.io/cluster-id"},
-		"cloud's label":    {func(o *object) { o.Labels[certificate.LabelCloud] = "x" }, certificate.ErrForeign, "keysteward.io/cloud"},
-		"generation":       {func(o *object) { o.Labels[certificate.LabelGeneration] = "4" }, certificate.ErrForeign, "keysteward.io/generation"},
-		"denied":           {set(certificates.CertificateDenied), certificate.ErrDecided, "denied: Because: of that"},
-		"failed":           {set(certificates.CertificateFailed), certificate.ErrDecided, "failed: Because: of that"},
-		"approved, failed": {func(o *object) { set("Approved")(o); set("Failed")(o) }, certificate.ErrDecided, "failed"},
+		"a byte more": {
+			func(o *object) { o.Spec.Request = append(o.Spec.Request, '\n') },
+			certificate.ErrForeign,
+			"spec.request",
+		},
+		"no bytes": {
+			func(o *object) { o.Spec.Request = nil },
+			certificate.ErrForeign,
+			"spec.request",
+		},
+		"signer": {
+			func(o *object) { o.Spec.SignerName = "kubernetes.io/kubelet-serving" },
+			certificate.ErrForeign,
+			"spec.signerName",
+		},
+		"a usage more": {
+			func(o *object) { o.Spec.Usages = append(o.Spec.Usages, "server auth") },
+			certificate.ErrForeign,
+			"spec.usages",
+		},
+		"a usage less": {
+			func(o *object) { o.Spec.Usages = o.Spec.Usages[:1] },
+			certificate.ErrForeign,
+			"spec.usages",
+		},
+		"expiration": {
+			func(o *object) { o.Spec.ExpirationSeconds = &seconds },
+			certificate.ErrForeign,
+			"spec.expirationSeconds",
+		},
+		"no expiration": {
+			func(o *object) { o.Spec.ExpirationSeconds = nil },
+			certificate.ErrForeign,
+			"spec.expirationSeconds",
+		},
+		"no labels": {
+			func(o *object) { o.Labels = nil },
+			certificate.ErrForeign,
+			"managed-by",
+		},
+		"cluster's label": {
+			func(o *object) { o.Labels[certificate.LabelClusterID] = "x" },
+			certificate.ErrForeign,
+			"keysteward.io/cluster-id",
+		},
+		"cloud's label": {
+			func(o *object) { o.Labels[certificate.LabelCloud] = "x" },
+			certificate.ErrForeign,
+			"keysteward.io/cloud",
+		},
+		"generation": {
+			func(o *object) { o.Labels[certificate.LabelGeneration] = "4" },
+			certificate.ErrForeign,
+			"keysteward.io/generation",
+		},
+		"denied": {
+			set(certificates.CertificateDenied),
+			certificate.ErrDecided,
+			"denied: Because: of that",
+		},
+		"failed": {
+			set(certificates.CertificateFailed),
+			certificate.ErrDecided,
+			"failed: Because: of that",
+		},
+		"approved, failed": {
+			func(o *object) {
+				set("Approved")(o)
+				set("Failed")(o)
+			},
+			certificate.ErrDecided,
+			"failed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -124,7 +211,8 @@ func TestApproveDistrustsTheRecord(t *testing.T) {
 	}
 	w := wanted()
 	w.UID = ""
-	require.NoError(t, certificate.Approve(w, held(nil)), "no UID is known before the object was made")
+	require.NoError(t, certificate.Approve(w, held(nil)),
+		"no UID is known before the object was made")
 	var none certificate.Wanted
 	require.Error(t, certificate.Approve(none, &certificates.CertificateSigningRequest{}))
 	w.Request = nil
