@@ -9,12 +9,34 @@ import (
 	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
+// This file records the keys that are derived from the seed, and the transactions that pay their
+// deposits. deposit_observe.go records what the leader then sees on the chain. A deposit has these
+// transitions:
+//
+//	from          to       cause
+//	(none)        planned  A request, a pool or the spare keys need a key (planDeposit).
+//	planned       signed   The leader commits a transaction before it sends it (signDeposits).
+//	signed        sent     An execution client has accepted the transaction.
+//	signed, sent  mined    A block includes one of the deposit's transactions.
+//	mined         sent     A reorg has removed that block.
+//	mined         final    That block is finalized.
+//	signed, sent  planned  The deposit is lost: none of its transactions can be included anymore.
+//
+// These invariants keep a deposit from being paid twice:
+//
+//   - Only a planned deposit is signed, and it takes the funding account's next nonce. So a
+//     repeated or delayed command is refused.
+//   - A replacement has the nonce of the transaction that it replaces, so the chain includes at
+//     most one of them.
+//   - An account that is stopped, or whose next nonce is unknown after a restore, gets no new
+//     deposit ([depositTxn.signingAccount]).
+
 // PubkeyLength is the length in bytes of a compressed BLS12-381 public key.
 const PubkeyLength = 48
 
-// generateKeys adds keys that were derived from the seed at its next unused indexes. The command states the first index, so
-// a delayed duplicate is refused. If a key was already imported, its index is skipped, because the cluster must not pay for
-// that key.
+// generateKeys adds keys that were derived from the seed at its next unused indexes. The command
+// states the first index, so a delayed duplicate is refused. If a key was already imported, its
+// index is skipped, because the cluster must not pay for that key.
 func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -22,7 +44,8 @@ func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if c.GetFirstIndex() != w.meta.GetNextIndex() {
 		return Result{Refusal: refuseIndexOutdated(c.GetFirstIndex(), w.meta.GetNextIndex())}
 	}
-	if w.follows(offersHaveOwnIndexes) && c.GetFirstIndex()+uint64(len(c.GetPubkeys())) > FirstOfferedIndex {
+	if w.follows(offersHaveOwnIndexes) &&
+		c.GetFirstIndex()+uint64(len(c.GetPubkeys())) > FirstOfferedIndex {
 		return Result{Refusal: refuseSeedExhausted(c.GetFirstIndex())}
 	}
 	seen := make(map[string]bool, len(c.GetPubkeys()))
@@ -45,27 +68,33 @@ func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 			continue
 		}
 		w.putKey(&fsmpb.Key{
-			Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_GENERATED,
-			Ordinal: w.nextOrdinal(), Index: w.meta.GetNextIndex(),
+			Pubkey:  pubkey,
+			State:   fsmpb.KeyState_KEY_STATE_GENERATED,
+			Ordinal: w.nextOrdinal(),
+			Index:   w.meta.GetNextIndex(),
 		})
 		w.meta.NextIndex++
 	}
 	if n := len(c.GetPubkeys()); n > 0 {
-		w.recordIfAudited(auditaction.KeysGenerate, SecretSeed, "%s from index %d", plural(n, "key"), c.GetFirstIndex())
+		w.recordIfAudited(auditaction.KeysGenerate, SecretSeed, "%s from index %d",
+			plural(n, "key"), c.GetFirstIndex())
 	}
 	w.keys().assignKeys()
 	return Result{}
 }
 
-// planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the pool's current withdrawal
-// credentials and amount. The caller stores the key.
+// planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the
+// pool's current withdrawal credentials and amount. The caller stores the key.
 func (w depositTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
 	k.Origin = originIn(poolByID(w.txn, pool))
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
 	w.pools().addToPoolCount(pool, 1)
 	w.meta.NextDeposit++
 	w.putDeposit(&fsmpb.Deposit{
-		Pubkey: k.GetPubkey(), Seq: w.meta.GetNextDeposit(), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED, Pool: pool,
+		Pubkey: k.GetPubkey(),
+		Seq:    w.meta.GetNextDeposit(),
+		State:  fsmpb.DepositState_DEPOSIT_STATE_PLANNED,
+		Pool:   pool,
 	})
 	return k
 }
@@ -74,25 +103,28 @@ func isPlanned(d *fsmpb.Deposit) bool {
 	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED
 }
 
-// isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may be dropped freely. Once a
-// transaction is signed, the deposit is needed as the record of how a nonce of the funding account was used.
+// isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may
+// be dropped freely. Once a transaction is signed, the deposit is needed as the record of how a
+// nonce of the funding account was used.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
-// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not be blocked by a
-// restore. A deposit whose earlier transactions can no longer be included is signed again only if a request or a shared pool
-// still needs its key.
+// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must
+// not be blocked by a restore. A deposit whose earlier transactions can no longer be included is
+// signed again only if a request or a shared pool still needs its key.
 func (w depositTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	if !isPlanned(d) || k.GetRestored() {
 		return false
 	}
 	requestNeedsKey := k.GetReservedBy() != ""
-	poolNeedsKey := isUnreservedDepositing(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0
+	poolNeedsKey := isUnreservedDepositing(k) &&
+		PoolID(k) != 0 &&
+		lackingShared(poolByID(w.txn, PoolID(k))) >= 0
 	return isUnpaid(d) || requestNeedsKey || poolNeedsKey
 }
 
-// firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is reserved by a request. It
-// returns nil if there is none.
+// firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is
+// reserved by a request. It returns nil if there is none.
 func (w depositTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	// A shared pool can have any number of deposits that no request reserves.
 	if countWith(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
@@ -107,17 +139,19 @@ func (w depositTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 }
 
 const (
-	// maxNonce is so far below the highest possible nonce (EIP-2681: 2^64-2) that computations with nonces cannot overflow.
+	// maxNonce is so far below the highest possible nonce (EIP-2681: 2^64-2) that computations with
+	// nonces cannot overflow.
 	maxNonce = 1<<63 - 1
 	// maxRaw is the longest transaction, in bytes, that execution clients forward.
 	maxRaw = 128 << 10
 )
 
-// openAccount records a funding account with its next nonce. Repeating it changes nothing. All accounts of a chain ID must
-// have the same genesis hash.
+// openAccount records a funding account with its next nonce. Repeating it changes nothing. All
+// accounts of a chain ID must have the same genesis hash.
 func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	a := c.GetAccount()
-	if a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32 || a.GetNextNonce() > maxNonce {
+	incomplete := a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32
+	if incomplete || a.GetNextNonce() > maxNonce {
 		return Result{Refusal: refuseAccountIncomplete()}
 	}
 	if refusal := w.checkGenesis(a.GetChainId(), a.GetGenesisHash()); refusal != nil {
@@ -125,8 +159,12 @@ func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	}
 	if w.account(a.GetChainId(), a.GetAddress()) == nil {
 		mustInsert(w.txn, tableAccounts, &fsmpb.Account{
-			ChainId: a.GetChainId(), GenesisHash: a.GetGenesisHash(), Address: a.GetAddress(),
-			FirstNonce: a.GetNextNonce(), NextNonce: a.GetNextNonce(), Unsettled: isRestoreOpen(w.meta),
+			ChainId:     a.GetChainId(),
+			GenesisHash: a.GetGenesisHash(),
+			Address:     a.GetAddress(),
+			FirstNonce:  a.GetNextNonce(),
+			NextNonce:   a.GetNextNonce(),
+			Unsettled:   isRestoreOpen(w.meta),
 		})
 		w.record(auditaction.AccountOpen, hexName(a.GetAddress()), "")
 	}
@@ -137,8 +175,8 @@ func (w depositTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 	return first[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
 }
 
-// signDeposits records signed deposit transactions, either all of them or none. Every deposit must be in the planned state.
-// The transactions must use the funding account's next nonces, in order.
+// signDeposits records signed deposit transactions, either all of them or none. Every deposit must
+// be in the planned state. The transactions must use the funding account's next nonces, in order.
 func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
 	if refusal != nil {
@@ -153,12 +191,15 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		if d == nil || !w.isWanted(d) || seen[string(s.GetPubkey())] {
 			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
-		if refusal := cmp.Or(checkSigned(s), w.restores().refuseDisputedOwner(w.key(s.GetPubkey()), s.GetCredentials())); refusal != nil {
+		malformed := checkSigned(s)
+		disputed := w.restores().refuseDisputedOwner(w.key(s.GetPubkey()), s.GetCredentials())
+		if refusal := cmp.Or(malformed, disputed); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 		t := termsOf(w.txn, w.key(s.GetPubkey()).GetOrigin())
 		unlikeKey := t != nil && !hasTerms(t, s.GetCredentials(), s.GetAmountGwei())
-		unlikeEarlier := w.follows(newNoncesPayPresentTerms) && WasSignedOtherwise(d, s.GetCredentials(), s.GetAmountGwei())
+		unlikeEarlier := w.follows(newNoncesPayPresentTerms) &&
+			WasSignedOtherwise(d, s.GetCredentials(), s.GetAmountGwei())
 		if unlikeKey || unlikeEarlier {
 			return Result{Refusal: refuseDepositTermsDiffer(s.GetPubkey())}
 		}
@@ -180,14 +221,15 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		w.record(auditaction.DepositSign, hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
-	// Assign keys again, because a spare key may just have had its deposit signed. A pod that waits for a key with an unsigned
-	// deposit can get the spare key instead. The unsigned deposit is then dropped.
+	// Assign keys again, because a spare key may just have had its deposit signed. A pod that waits
+	// for a key with an unsigned deposit can get the spare key instead. The unsigned deposit is
+	// then dropped.
 	w.keys().assignKeys()
 	return Result{}
 }
 
-// signingAccount returns the account if its next nonce may be used. It refuses an account that is unknown or stopped, or
-// whose next nonce is unknown because of a restore.
+// signingAccount returns the account if its next nonce may be used. It refuses an account that is
+// unknown or stopped, or whose next nonce is unknown because of a restore.
 func (w depositTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
 	account := w.account(chainID, address)
 	if account == nil {
@@ -202,8 +244,8 @@ func (w depositTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Accou
 	return account, nil
 }
 
-// checkSigned checks the lengths of a signed deposit's fields. The deposit contract takes withdrawal credentials of 32 bytes
-// and a BLS signature of 96 bytes.
+// checkSigned checks the lengths of a signed deposit's fields. The deposit contract takes
+// withdrawal credentials of 32 bytes and a BLS signature of 96 bytes.
 func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	a := s.GetAttempt()
 	switch n := len(a.GetRaw()); {
@@ -215,19 +257,21 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	return nil
 }
 
-// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee than the one before, so only a
-// fault reaches this limit.
+// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee than the
+// one before, so only a fault reaches this limit.
 const MaxAttempts = 64
 
-// replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit have the same nonce, so
-// the chain includes only one of them. All of them are kept, because any of them may be the one that is included.
+// replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit
+// have the same nonce, so the chain includes only one of them. All of them are kept, because any of
+// them may be the one that is included.
 func (w depositTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d := w.deposit(c.GetPubkey())
 	a := c.GetAttempt()
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
-	if refusal := cmp.Or(refuseRehearsal(w.meta), checkReplacement(c.GetPubkey(), d.GetAttempts(), a)); refusal != nil {
+	refusal := cmp.Or(refuseRehearsal(w.meta), checkReplacement(c.GetPubkey(), d.GetAttempts(), a))
+	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	d = copyDeposit(d)
@@ -244,7 +288,8 @@ func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt
 		return refuseReplacementNonceDiffers(a.GetNonce(), pubkey, last.GetNonce())
 	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
 		return refuseReplacementFeeLow(pubkey, last.GetFeeCapWei(), last.GetTipWei())
-	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 || hasAttempt(attempts, a.GetTxHash()):
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 ||
+		hasAttempt(attempts, a.GetTxHash()):
 		return refuseReplacementInvalid(pubkey, len(a.GetRaw()), a.GetTxHash())
 	case len(attempts) >= MaxAttempts:
 		return refuseReplacedTooOften(pubkey, len(attempts)-1)
@@ -254,13 +299,15 @@ func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt
 
 // isPending reports whether the deposit was signed and is not included in a block.
 func isPending(d *fsmpb.Deposit) bool {
-	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SIGNED || d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SENT
+	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SIGNED ||
+		d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SENT
 }
 
 // DayMS is a day in milliseconds of cluster time.
 const DayMS = 24 * 60 * 60 * 1000
 
-// indexSigned has the deposits that are past the planned state, ordered by the cluster time at which they were signed.
+// indexSigned has the deposits that are past the planned state, ordered by the cluster time at
+// which they were signed.
 const indexSigned = "signed"
 
 func isSigned(d *fsmpb.Deposit) bool { return !isPlanned(d) }
@@ -269,9 +316,10 @@ func signedKey(d *fsmpb.Deposit) []byte {
 	return append(orderKey(d.GetSignedAtMs()), orderKey(d.GetSeq())...)
 }
 
-// SignedToday iterates over the deposits that were signed within the last 24 hours of cluster time, oldest first. A deposit
-// appears once, however many transactions it has. A lost deposit appears again when it is signed again. Older program
-// versions did not record the signing time, so their deposits count as signed at cluster time 0.
+// SignedToday iterates over the deposits that were signed within the last 24 hours of cluster time,
+// oldest first. A deposit appears once, however many transactions it has. A lost deposit appears
+// again when it is signed again. Older program versions did not record the signing time, so their
+// deposits count as signed at cluster time 0.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
 	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
 }
@@ -286,8 +334,9 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 	}
 }
 
-// recordStepTime stores in d the time at which the deposit reached its current state. If the deposit has gone back to an
-// earlier state, as after a reorg, the times of the undone steps are cleared. The argument old is nil for a new deposit.
+// recordStepTime stores in d the time at which the deposit reached its current state. If the
+// deposit has gone back to an earlier state, as after a reorg, the times of the undone steps are
+// cleared. The argument old is nil for a new deposit.
 func (w depositTxn) recordStepTime(old, d *fsmpb.Deposit) {
 	if !w.follows(depositStepsAreTimed) {
 		return

@@ -6,8 +6,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file has the gate, which says whether a key may be used now, and why not. Every signature for a pod, every keystore and
-// every export asks it. A key's user is the pod or export that has it. A plus marks the checks for each purpose:
+// This file has the gate, which says whether a key may be used now, and why not. Every signature
+// for a pod, every keystore and every export asks it. A key's user is the pod or export that has
+// it. A plus marks the checks for each purpose:
 //
 //	                                     message  duty  keystore  export
 //	The key's pool allows keystores.     -        -     +         +
@@ -15,10 +16,13 @@ import (
 //	No pause covers it.                  -        +     +         -
 //	The wait for other users has ended.  -        -     +         +
 //
-// While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
-// other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner, unless a restore
-// or a retirement imposed it (restore_blocks.go, key_retire_keystore.go). Exits do not ask the gate, because a leaked key must be able
-// to exit in any state.
+// While a restore is unconfirmed, no key is with any user. The remote signer never waits, because
+// its watermark covers the other users (signing.go). An admin may export a paused key, so that a
+// pause cannot keep a key from its owner, unless a restore or a retirement imposed it
+// (restore_blocks.go, key_retire_keystore.go). Exits do not ask the gate, because a leaked key must
+// be able to exit in any state.
+//
+// The gate only reads the state. An unknown key is refused for every purpose.
 
 // Purpose is what a key is used for.
 type Purpose int
@@ -26,7 +30,8 @@ type Purpose int
 const (
 	// ForMessage is a signature that cannot be slashed.
 	ForMessage Purpose = iota
-	// ForDuty is the signature of a block or an attestation. The key's history must allow the message too.
+	// ForDuty is the signature of a block or an attestation. The key's history must allow the
+	// message too.
 	ForDuty
 	// ForKeystore gives the secret to a pod.
 	ForKeystore
@@ -55,14 +60,17 @@ func (v *View) gate() *gate { return &gate{view: *v, meta: v.Meta()} }
 
 func (w keyTxn) gate() *gate { return &gate{view: View{txn: w.txn}, meta: w.meta} }
 
-// RefuseUse returns why a key may not be used now, or nil if it may. The view can be outdated on any node, so this answer alone
-// authorizes neither a new block or attestation nor the disclosure of a secret. Only a command does.
+// RefuseUse returns why a key may not be used now, or nil if it may. The view can be outdated on
+// any node, so this answer alone authorizes neither a new block or attestation nor the disclosure
+// of a secret. Only a command does.
 func (v *View) RefuseUse(pubkey []byte, use Use) *Refusal { return v.gate().refuse(pubkey, use) }
 
-// WaitEndsAt returns the cluster time at which the key's present waits end. The time is past if there is none.
+// WaitEndsAt returns the cluster time at which the key's present waits end. The time is past if
+// there is none.
 func (v *View) WaitEndsAt(k *fsmpb.Key) uint64 { return v.gate().waitEndsAt(k, ForExport) }
 
-// refuse is the gate. The order of its checks is part of the log's format, because the first refusal is recorded.
+// refuse is the gate. The order of its checks is part of the log's format, because the first
+// refusal is recorded.
 func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
 	k := g.view.Key(pubkey)
 	if k == nil {
@@ -74,13 +82,24 @@ func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
 	case ForDuty:
 		return cmp.Or(g.refuseSigner(k, use), refusePaused(g.view.txn, use.Pod, pubkey))
 	case ForKeystore:
-		return cmp.Or(g.refuseBanned(k), g.refuseHolder(k, use), g.refusePausedKeystore(k, use.Pod), g.refuseWait(k, use))
+		return cmp.Or(
+			g.refuseBanned(k),
+			g.refuseHolder(k, use),
+			g.refusePausedKeystore(k, use.Pod),
+			g.refuseWait(k, use),
+		)
 	default:
-		return cmp.Or(g.refuseBanned(k), g.refuseExporter(k, use.Export), g.refuseCarriedBlock(k, use.Export), g.refuseWait(k, use))
+		return cmp.Or(
+			g.refuseBanned(k),
+			g.refuseExporter(k, use.Export),
+			g.refuseCarriedBlock(k, use.Export),
+			g.refuseWait(k, use),
+		)
 	}
 }
 
-// refuseKeystores asks the gate for each key of an allocation, because a pod gets all its keystores or none.
+// refuseKeystores asks the gate for each key of an allocation, because a pod gets all its keystores
+// or none.
 func (g *gate) refuseKeystores(a *fsmpb.Allocation) *Refusal {
 	for _, pubkey := range a.GetKeys() {
 		if refusal := g.refuse(pubkey, Use{Purpose: ForKeystore, Pod: a.GetPod()}); refusal != nil {
@@ -99,10 +118,13 @@ func (g *gate) refuseBanned(k *fsmpb.Key) *Refusal {
 }
 
 func isHeldBy(k *fsmpb.Key, p *fsmpb.Pod) bool {
-	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && k.GetHolder().GetUid() == p.GetUid() && podName(k.GetHolder()) == podName(p)
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD &&
+		k.GetHolder().GetUid() == p.GetUid() &&
+		podName(k.GetHolder()) == podName(p)
 }
 
-// refuseSigner refuses a pod unless it holds the key through the remote signer, or has joined the key's shared pool.
+// refuseSigner refuses a pod unless it holds the key through the remote signer, or has joined the
+// key's shared pool.
 func (g *gate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
 	switch p := use.Pod; {
 	case use.AnyPod:
@@ -149,7 +171,8 @@ func (g *gate) refuseOutOfService(k *fsmpb.Key) *Refusal {
 	}
 }
 
-// refuseExporter refuses to export a key that has no deposit, or with which another party may still sign.
+// refuseExporter refuses to export a key that has no deposit, or with which another party may still
+// sign.
 func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	name := hexName(k.GetPubkey())
 	held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
@@ -167,18 +190,20 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	case isExported(k), g.isCleared(k):
 		return nil
 	}
-	// A key that was retired for another reason skipped the quarantine, so its last holder may still sign.
+	// A key that was retired for another reason skipped the quarantine, so its last holder may
+	// still sign.
 	return g.refuseOutOfService(k)
 }
 
-// isCleared reports whether a quarantined key's last user is known to have stopped long enough ago. Such a key only waits for
-// its deposit or its pool.
+// isCleared reports whether a quarantined key's last user is known to have stopped long enough ago.
+// Such a key only waits for its deposit or its pool.
 func (g *gate) isCleared(k *fsmpb.Key) bool {
 	mayRunElsewhere := useElsewhereIsWaitedOut.holdsIn(g.meta) && WaitsForChain(k)
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
 }
 
-// refuseCarriedBlock refuses a new export while a pause stands in for a block, because the block would have refused it.
+// refuseCarriedBlock refuses a new export while a pause stands in for a block, because the block
+// would have refused it.
 func (g *gate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	pause := g.view.Pause(KeyTarget(k.GetPubkey()))
 	interrupted := pause.GetExportId() != "" && pause.GetExportId() == c.GetExportId()
@@ -196,8 +221,8 @@ func (g *gate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
 	return nil
 }
 
-// refuseWait keeps a secret in the cluster while its receiver could contradict another user. An interrupted export may be
-// repeated at once, because its secret may have left already.
+// refuseWait keeps a secret in the cluster while its receiver could contradict another user. An
+// interrupted export may be repeated at once, because its secret may have left already.
 func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 	switch {
 	case g.waitEndsAt(k, use.Purpose) <= g.meta.GetClusterTimeMs():
@@ -210,8 +235,9 @@ func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 	return refuseExportWaits(hexName(k.GetPubkey()))
 }
 
-// waitEndsAt returns the latest of the waits that apply: the barrier of the last restore, the wait after a use outside the
-// cluster, and the wait for the previous holder. A pod that holds the key has been allowed to skip the last one.
+// waitEndsAt returns the latest of the waits that apply: the barrier of the last restore, the wait
+// after a use outside the cluster, and the wait for the previous holder. A pod that holds the key
+// has been allowed to skip the last one.
 func (g *gate) waitEndsAt(k *fsmpb.Key, purpose Purpose) uint64 {
 	a := g.allocationOf(k)
 	end := max(g.meta.GetRestore().GetBarrierMs(), a.GetWithheldUntilMs())

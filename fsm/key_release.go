@@ -7,12 +7,29 @@ import (
 	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
-// release takes a pod's keys back and quarantines them, so that no other pod gets them yet. Ending the quarantine takes a
-// proof that the pod can no longer sign, followed by a wait of c.WaitMs in cluster time. The proof can come with this command
-// or later. If the command's fencing token is 0, release withdraws the pod's pending request instead.
+// This file takes keys back from a pod, and keeps them from other pods while that pod may still
+// sign. An allocation is quarantined when it is released, when Kubernetes reports that its pod is
+// gone or has terminated, or when its lease expires. These invariants hold:
 //
-// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never affects
-// another pod with the same name, whatever the fencing token.
+//   - Another pod gets the keys only after a proof of termination, and after the wait that follows
+//     it. Without a proof, the quarantine does not end, but the same pod may get its keys back.
+//   - Only a successor with the same name may skip the wait, and only if it cannot contradict
+//     earlier signatures ([keyTxn.successorTakesAll]). It still needs the proof.
+//   - For a pod of the remote signer, the state machine creates the proof itself, because that pod
+//     never had the secret keys.
+//   - The first proof counts. A later one neither shortens nor restarts the wait.
+//   - A release or an observation quarantines an allocation only if it has the current fencing
+//     token. So a delayed command cannot end a later allocation.
+//
+// Waits and leases run in cluster time, so a jump of a wall clock does not shorten them.
+
+// release takes a pod's keys back and quarantines them, so that no other pod gets them yet. Ending
+// the quarantine takes a proof that the pod can no longer sign, followed by a wait of c.WaitMs in
+// cluster time. The proof can come with this command or later. If the command's fencing token is 0,
+// release withdraws the pod's pending request instead.
+//
+// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that
+// specifies a UID never affects another pod with the same name, whatever the fencing token.
 func (w keyTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
@@ -44,7 +61,12 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 	case c.GetFence() != a.GetFence():
 		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(p), a.GetFence())}
 	}
-	w.quarantine(a, releaseReason{code: c.GetCode(), detail: c.GetDetail(), proof: c.GetProof(), waitMS: c.GetWaitMs()})
+	w.quarantine(a, releaseReason{
+		code:   c.GetCode(),
+		detail: c.GetDetail(),
+		proof:  c.GetProof(),
+		waitMS: c.GetWaitMs(),
+	})
 	if a.GetRemote() && w.follows(pausesForgetStoppedPods) {
 		w.confirmFormerHolder(c)
 	}
@@ -62,11 +84,13 @@ func filterByUID[T interface {
 	return x
 }
 
-// isProof reports whether a Release may carry this kind of proof. Only the state machine itself may create a proof of the
-// kind REMOTE_SIGNER.
+// isProof reports whether a Release may carry this kind of proof. Only the state machine itself may
+// create a proof of the kind REMOTE_SIGNER.
 func isProof(p *fsmpb.Proof) bool {
 	_, known := fsmpb.Proof_Kind_name[int32(p.GetKind())]
-	return known && p.GetKind() != fsmpb.Proof_KIND_UNSPECIFIED && p.GetKind() != fsmpb.Proof_KIND_REMOTE_SIGNER
+	return known &&
+		p.GetKind() != fsmpb.Proof_KIND_UNSPECIFIED &&
+		p.GetKind() != fsmpb.Proof_KIND_REMOTE_SIGNER
 }
 
 // releaseReason says why an allocation ends, and what is known about its holder.
@@ -78,12 +102,14 @@ type releaseReason struct {
 	waitMS uint64
 }
 
-// quarantine takes an allocation's keys away from its pod, and keeps them from other pods while that pod may still sign. It
-// also withdraws the pod's pending request, so that the pod gets no further keys.
+// quarantine takes an allocation's keys away from its pod, and keeps them from other pods while
+// that pod may still sign. It also withdraws the pod's pending request, so that the pod gets no
+// further keys.
 //
-// The keys are freed at once if there is a proof of termination and no waiting time remains. A pod that uses the remote signer
-// never had the secret keys, so it needs neither a proof from the caller nor a new waiting period. If why.code is empty, an
-// allocation that is already in quarantine keeps its recorded reason.
+// The keys are freed at once if there is a proof of termination and no waiting time remains. A pod
+// that uses the remote signer never had the secret keys, so it needs neither a proof from the
+// caller nor a new waiting period. If why.code is empty, an allocation that is already in
+// quarantine keeps its recorded reason.
 func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
@@ -96,7 +122,8 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if held {
-		// Clear the code and detail. They described the pod while it was running, and do not apply to the quarantine.
+		// Clear the code and detail. They described the pod while it was running, and do not apply
+		// to the quarantine.
 		a.Code = ""
 		a.Detail = ""
 	}
@@ -114,7 +141,8 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if why.proof != nil && a.GetProof() == nil {
 		w.recordProof(a, why)
 	}
-	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() || w.successorTakesAll(a)) {
+	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() ||
+		w.successorTakesAll(a)) {
 		w.endQuarantine(a)
 		return
 	}
@@ -140,11 +168,15 @@ func reasonSuffix(code string) string {
 	return ", " + truncate(code)
 }
 
-// recordProof stores the proof of termination in the allocation, and sets the end of the quarantine. It also stores the
-// leader's wall-clock time. The holder cannot have signed after that time.
+// recordProof stores the proof of termination in the allocation, and sets the end of the
+// quarantine. It also stores the leader's wall-clock time. The holder cannot have signed after that
+// time.
 func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	a.Proof = &fsmpb.Proof{
-		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
+		Kind:   why.proof.GetKind(),
+		By:     truncate(why.proof.GetBy()),
+		Detail: truncate(why.proof.GetDetail()),
+		WallMs: w.cmd.GetWallMs(),
 		Second: w.clusterSecond(),
 	}
 	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(why.waitMS, maxWaitMS)
@@ -155,10 +187,11 @@ func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 		a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
-// successorTakesAll reports whether a new pod with the same name may take over the allocation's keys without waiting for the
-// quarantine to end. The new pod must take all of the keys at once, so that none of them reaches another pod early. It must
-// also be unable to contradict earlier signatures: it either imports the slashing protection data, or uses the remote
-// signer, which treats the keys' history as unknown.
+// successorTakesAll reports whether a new pod with the same name may take over the allocation's
+// keys without waiting for the quarantine to end. The new pod must take all of the keys at once, so
+// that none of them reaches another pod early. It must also be unable to contradict earlier
+// signatures: it either imports the slashing protection data, or uses the remote signer, which
+// treats the keys' history as unknown.
 func (w keyTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r := w.request(a.GetPod())
 	n := size(a.GetKeys())
@@ -172,8 +205,8 @@ func (w keyTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 // maxWaitMS caps waiting periods, so that adding one to the cluster time cannot overflow.
 const maxWaitMS = 1 << 50
 
-// endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and unblocks the request of a newer
-// pod with the same name.
+// endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and
+// unblocks the request of a newer pod with the same name.
 func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
 	w.markPoolChanged(a.GetPool())
@@ -184,30 +217,34 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 		k.Holder = nil
 		k.ProofFence = k.GetFence()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
-		// The key has a later proof of its own if it ran elsewhere, and was confirmed as stopped during this quarantine.
-		hasLaterProof := w.follows(useElsewhereIsWaitedOut) && k.GetProvenSecond() > a.GetProof().GetSecond()
+		// The key has a later proof of its own if it ran elsewhere, and was confirmed as stopped
+		// during this quarantine.
+		hasLaterProof := w.follows(useElsewhereIsWaitedOut) &&
+			k.GetProvenSecond() > a.GetProof().GetSecond()
 		if !a.GetRemote() && !hasLaterProof {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
 		k.FreeAtMs = 0
 		if w.follows(keysKeepTheirWait) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// The quarantine is being cut short for a new pod with the same name. All other pods must still wait for its
-			// regular end, so store that time in the key.
+			// The quarantine is being cut short for a new pod with the same name. All other pods
+			// must still wait for its regular end, so store that time in the key.
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
 	}
 	w.recordKeys(auditaction.AllocationFree, podName(a.GetPod()), a.GetKeys(), w.holderText(a))
 	w.free(keys)
-	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the cluster.
-	if successor := w.allocation(a.GetPod()); successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {
+	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the
+	// cluster.
+	successor := w.allocation(a.GetPod())
+	if successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {
 		w.prolongWait(copyAllocation(successor), a.GetWithheldUntilMs())
 	}
 	w.forgetKeystores(a)
 }
 
-// unblock lets a pod's request for keys proceed. A request is blocked while another pod with the same name but a different UID
-// still has an allocation.
+// unblock lets a pod's request for keys proceed. A request is blocked while another pod with the
+// same name but a different UID still has an allocation.
 func (w keyTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
@@ -223,12 +260,12 @@ const CodeLeaseExpired = "lease-expired"
 // maxLeaseMS caps the duration of a lease, so that adding it to the cluster time cannot overflow.
 const maxLeaseMS = 1 << 50
 
-// renewLease extends the lease of a pod's allocation to the given duration from now, or starts a lease. It never shortens
-// one. The result is the cluster time at which the lease expires.
+// renewLease extends the lease of a pod's allocation to the given duration from now, or starts a
+// lease. It never shortens one. The result is the cluster time at which the lease expires.
 //
-// The command is refused with StaleFence or NotFound if the keys are in quarantine or if the UID or fence differs. The pod
-// must then stop signing. As an exception, keys that are in quarantine only because the lease expired return to the pod,
-// which is still their holder.
+// The command is refused with StaleFence or NotFound if the keys are in quarantine or if the UID or
+// fence differs. The pod must then stop signing. As an exception, keys that are in quarantine only
+// because the lease expired return to the pod, which is still their holder.
 func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	if refusal := checkPod(c.GetPod()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -237,12 +274,16 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 		return Result{Refusal: refuseLeaseInvalid(d)}
 	}
 	old := w.allocation(c.GetPod())
-	if old.GetPod().GetUid() == c.GetPod().GetUid() && c.GetFence() == 0 && old.GetCode() == CodeLeaseExpired {
+	if old.GetPod().GetUid() == c.GetPod().GetUid() &&
+		c.GetFence() == 0 &&
+		old.GetCode() == CodeLeaseExpired {
 		old = w.resumeHolding(old)
 	}
 	switch {
 	case old.GetPod().GetUid() != c.GetPod().GetUid():
-		return Result{Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), podName(c.GetPod()))}
+		return Result{
+			Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), podName(c.GetPod())),
+		}
 	case old.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
 		return Result{Refusal: refuseKeysInQuarantine(podName(c.GetPod()))}
 	case c.GetFence() != 0 && c.GetFence() != old.GetFence():
@@ -253,13 +294,14 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	a.LeaseWaitMs = min(c.GetWaitMs(), maxWaitMS)
 	mustInsert(w.txn, tableAllocations, a)
 	if old.GetLeaseUntilMs() == 0 {
-		w.record(auditaction.LeaseBegin, podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+		w.record(auditaction.LeaseBegin, podName(a.GetPod()),
+			plural(len(a.GetKeys()), "key")+w.holderText(a))
 	}
 	return Result{Value: a.GetLeaseUntilMs()}
 }
 
-// endLeases treats each expired lease as a proof of termination. That is safe because a holder stops signing long before its
-// lease expires.
+// endLeases treats each expired lease as a proof of termination. That is safe because a holder
+// stops signing long before its lease expires.
 func (w keyTxn) endLeases() {
 	for {
 		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
@@ -273,16 +315,18 @@ func (w keyTxn) endLeases() {
 			detail = "the holder's lease was not renewed"
 		}
 		w.quarantine(a, releaseReason{
-			code: code, detail: detail, waitMS: a.GetLeaseWaitMs(),
-			proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_LEASE_EXPIRED, By: "cluster time"},
+			code:   code,
+			detail: detail,
+			waitMS: a.GetLeaseWaitMs(),
+			proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_LEASE_EXPIRED, By: "cluster time"},
 		})
 	}
 }
 
 const maxObservePods = 1000
 
-// ObservedPods is the result of an ObservePods command. It counts the observations that changed the state. The others were
-// already known, or referred to an earlier allocation.
+// ObservedPods is the result of an ObservePods command. It counts the observations that changed the
+// state. The others were already known, or referred to an earlier allocation.
 type ObservedPods int
 
 // observePods records what Kubernetes reported about pods that have an allocation.
@@ -300,8 +344,9 @@ func (w keyTxn) observePods(c *fsmpb.ObservePods) Result {
 	}
 	changed := 0
 	if isRestoreOpen(w.meta) {
-		// The state was restored from a backup, so ignore the observations until an operator confirms the restore. The end of
-		// a pod does not prove that its keys are unused: other pods may have received them after the backup was made.
+		// The state was restored from a backup, so ignore the observations until an operator
+		// confirms the restore. The end of a pod does not prove that its keys are unused: other
+		// pods may have received them after the backup was made.
 		return Result{Value: ObservedPods(0)}
 	}
 	for _, o := range c.GetPods() {
@@ -337,7 +382,9 @@ func checkObservation(o *fsmpb.PodObservation) *Refusal {
 // observePod applies one observation, and reports whether it changed the state.
 func (w keyTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	old := w.allocation(o.GetPod())
-	if old.GetPod().GetUid() != o.GetPod().GetUid() || old.GetFence() != o.GetFence() || old.GetProof() != nil {
+	if old.GetPod().GetUid() != o.GetPod().GetUid() ||
+		old.GetFence() != o.GetFence() ||
+		old.GetProof() != nil {
 		return false
 	}
 	a := copyAllocation(old)
@@ -355,7 +402,8 @@ func (w keyTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 		why.proof = o.GetProof()
 		why.waitMS = o.GetWaitMs()
 	}
-	stillUnproven := why.proof == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+	stillUnproven := why.proof == nil &&
+		a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || stillUnproven {
 		return w.updateHolder(a, old, o)
 	}
@@ -363,17 +411,21 @@ func (w keyTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	return true
 }
 
-// proofApplies reports whether the proof of termination is valid for this pod. An out-of-service taint counts only for the
-// Kubernetes node on which the pod was recorded. Comparing the node's name is not enough. Another Kubernetes cluster may
-// have a node with that name, and a new machine may have reused the name with a different UID.
+// proofApplies reports whether the proof of termination is valid for this pod. An out-of-service
+// taint counts only for the Kubernetes node on which the pod was recorded. Comparing the node's
+// name is not enough. Another Kubernetes cluster may have a node with that name, and a new machine
+// may have reused the name with a different UID.
 func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes string) bool {
-	onHoldersNode := a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&
-		a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
+	onHoldersNode := a.GetNode() != "" &&
+		a.GetNode() == o.GetNode() &&
+		a.GetKubernetesUid() == kubernetes &&
+		a.GetNodeUid() != "" &&
+		a.GetNodeUid() == o.GetNodeUid()
 	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE || onHoldersNode
 }
 
-// updateHolder stores details about an allocation's pod, such as its Kubernetes node, without starting or ending a
-// quarantine. It reports whether anything changed.
+// updateHolder stores details about an allocation's pod, such as its Kubernetes node, without
+// starting or ending a quarantine. It reports whether anything changed.
 func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
 	action := auditaction.AllocationNode
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)

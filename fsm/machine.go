@@ -11,11 +11,22 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
+// This file applies the Raft log to the state. It checks what all commands have in common, and
+// passes each to its handler (commands.go). These invariants hold:
+//
+//   - The commands of a log entry are applied in order, in one transaction. An error discards the
+//     whole transaction.
+//   - A command that the state does not allow gets a refusal, and the entry continues. An entry
+//     that this version cannot read is an error, because skipping it would make the node differ
+//     from the others.
+//   - A command other than BeginSession reaches its handler only if its session is the current one,
+//     and equals the entry's term ([entryTxn.admit]). So a former leader's late command is refused.
+
 // CommandVersion is the newest version of the command format that this program applies.
 const CommandVersion = 2
 
-// maxCommand is the maximum length of a command, in bytes. It ensures that every row that a command creates fits into one
-// snapshot record ([maxRecord]).
+// maxCommand is the maximum length of a command, in bytes. It ensures that every row that a command
+// creates fits into one snapshot record ([maxRecord]).
 const maxCommand = 4 << 20
 
 // ErrDamaged means that a log entry or snapshot was changed after it was written.
@@ -25,20 +36,21 @@ var ErrDamaged = errors.New("damaged data")
 // be upgraded.
 var ErrUnknownCommand = errors.New("command of a newer version")
 
-// StateMachine applies the log deterministically: equal logs give equal states. Apply and Restore must not run concurrently
-// with each other. All other methods are safe for concurrent use.
+// StateMachine applies the log deterministically: equal logs give equal states. Apply and Restore
+// must not run concurrently with each other. All other methods are safe for concurrent use.
 type StateMachine struct {
 	store atomic.Pointer[store]
 }
 
-// store wraps the database. The channel replaced is closed when a snapshot or a restored backup replaces the database.
+// store wraps the database. The channel replaced is closed when a snapshot or a restored backup
+// replaces the database.
 type store struct {
 	db       *memdb.MemDB
 	replaced chan struct{}
 }
 
-// Result is the answer to a command. It has a refusal if the state does not allow the command. Value is nil unless the
-// command's handler documents a type for it.
+// Result is the answer to a command. It has a refusal if the state does not allow the command.
+// Value is nil unless the command's handler documents a type for it.
 type Result struct {
 	Refusal *Refusal
 	Value   any
@@ -79,8 +91,9 @@ func emptyMeta() *fsmpb.Meta {
 	}
 }
 
-// Apply applies a log entry (an encoded [fsmpb.Batch]) at its Raft index and term, and returns one result for each command.
-// After an error the state is unchanged, and the state machine must not be used any more.
+// Apply applies a log entry (an encoded [fsmpb.Batch]) at its Raft index and term, and returns one
+// result for each command. After an error the state is unchanged, and the state machine must not be
+// used any more.
 func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error) {
 	var batch fsmpb.Batch
 	if err := proto.Unmarshal(entry, &batch); err != nil {
@@ -88,7 +101,8 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	}
 	for _, c := range batch.GetCommands() {
 		if c.GetVersion() == 0 || c.GetVersion() > CommandVersion || c.GetBody() == nil {
-			return nil, fmt.Errorf("log entry %d, command version %d: %w: upgrade this node", index, c.GetVersion(), ErrUnknownCommand)
+			return nil, fmt.Errorf("log entry %d, command version %d: %w: upgrade this node",
+				index, c.GetVersion(), ErrUnknownCommand)
 		}
 		if err := checkFeatureLevel(c.GetRaiseFeatureLevel().GetLevel()); err != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, err)
@@ -126,8 +140,8 @@ func (m *StateMachine) replaceStore(s *store) {
 	}
 }
 
-// commandSize returns the command's length in bytes, for comparison with [maxCommand]. To save time, it returns 0 if the
-// whole log entry is within that limit.
+// commandSize returns the command's length in bytes, for comparison with [maxCommand]. To save
+// time, it returns 0 if the whole log entry is within that limit.
 func (w *entryTxn) commandSize(c *fsmpb.Command) int {
 	if !w.mayBeTooLong {
 		return 0
@@ -154,8 +168,8 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 	return row.handle(w, body)
 }
 
-// admit refuses a command that belongs to another leadership session, that may not run during an unconfirmed restore, or
-// that needs a higher feature level.
+// admit refuses a command that belongs to another leadership session, that may not run during an
+// unconfirmed restore, or that needs a higher feature level.
 func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	switch {
 	case c.GetSession() != w.term || w.meta.GetSession() != w.term:

@@ -19,12 +19,14 @@ import (
 //  2. The gate lets the pod use the key for a duty (key_gate.go).
 //  3. The key's history allows the message ([signingTxn.decideSignature]).
 //
-// A history stores only the highest slot of a block, the highest source and target epochs of an attestation, and the signing
-// roots of that block and that attestation. It allows:
+// A history stores only the highest slot of a block, the highest source and target epochs of an
+// attestation, and the signing roots of that block and that attestation. It allows:
 //
-//   - the last block or attestation again, with the same signing root, so that a caller can retry after a lost answer;
+//   - the last block or attestation again, with the same signing root, so that a caller can retry
+//     after a lost answer;
 //   - a block with a higher slot;
-//   - an attestation with a higher target, whose source is neither lower than the stored one nor higher than its target.
+//   - an attestation with a higher target, whose source is neither lower than the stored one nor
+//     higher than its target.
 //
 // # States of a history
 //
@@ -32,34 +34,38 @@ import (
 //	known    The history covers everything that the key has signed.
 //	unknown  Another party may have signed messages that the history does not cover.
 //
-//	from           to       cause                                                     function
-//	absent         known    A key that never signed goes to the remote signer.        beginCustody
-//	absent         unknown  Any other key goes to the remote signer.                  beginCustody
-//	known          unknown  A pod gets the key as a keystore.                         beginCustody
-//	absent, known  unknown  An EIP-3076 file is imported.                             importHistory
-//	absent, known  unknown  The key returns, is exported again, or ran elsewhere.     markHistoryUnknown
-//	known          unknown  A backup is restored.                                     rewindHistories
-//	unknown        known    The key is asked to sign a new message.                   decideAfterOthers
+//	from           to       cause                                                  function
+//	absent         known    A key that never signed goes to the remote signer.     beginCustody
+//	absent         unknown  Any other key goes to the remote signer.               beginCustody
+//	known          unknown  A pod gets the key as a keystore.                      beginCustody
+//	absent, known  unknown  An EIP-3076 file is imported.                          importHistory
+//	absent, known  unknown  The key returns, is exported again, or ran elsewhere.  markHistoryUnknown
+//	known          unknown  A backup is restored.                                  rewindHistories
+//	unknown        known    The key is asked to sign a new message.                decideAfterOthers
 //
-// The last transition first raises the history to a watermark: the end of the epoch in which the other party was proven to
-// have stopped. It also assumes a source epoch, because waiting alone does not prevent a surround vote (signing_source.go). The
-// message is then decided against the raised history. After a restore, the watermark also covers what the lost cluster signed in
+// The last transition first raises the history to a watermark: the end of the epoch in which the
+// other party was proven to have stopped. It also assumes a source epoch, because waiting alone
+// does not prevent a surround vote (signing_source.go). The message is then decided against the
+// raised history. After a restore, the watermark also covers what the lost cluster signed in
 // advance ([restoreEnd]).
 //
 // # Invariants
 //
-//   - The slot and the epochs of a history never decrease, even when a file is imported or a backup is restored. Only an assumed
-//     source does, and only if an operator confirms the chain.
-//   - A new message is allowed only by a known history, which stores the message in the same log entry.
+//   - The slot and the epochs of a history never decrease, even when a file is imported or a backup
+//     is restored. Only an assumed source does, and only if an operator confirms the chain.
+//   - A new message is allowed only by a known history, which stores the message in the same log
+//     entry.
 //   - Every key that is with the remote signer has a history.
-//   - Decisions and changes of the holder are ordered by the log, so a pod gets no new message allowed after it lost the key.
+//   - Decisions and changes of the holder are ordered by the log, so a pod gets no new message
+//     allowed after it lost the key.
 //   - Every decision enters the running hash, so a node that decides differently is detected.
 //
-// The state machine has no clock, so the current slot comes with the command. The leader must not propose a message beyond
-// the next epoch ([RefuseSlot]), because the key could sign nothing else until then.
+// The state machine has no clock, so the current slot comes with the command. The leader must not
+// propose a message beyond the next epoch ([RefuseSlot]), because the key could sign nothing else
+// until then.
 //
-// TestRestoresInAnyHistory compares all signatures of the remote signer and of other signers across moves, restores
-// and differing clocks.
+// TestRestoresInAnyHistory compares all signatures of the remote signer and of other signers across
+// moves, restores and differing clocks.
 
 const (
 	rootLength = 32
@@ -67,13 +73,13 @@ const (
 	maxSlot = 1 << 48
 	// maxSlotsPerEpoch is far above the epoch length of any network.
 	maxSlotsPerEpoch = 1 << 16
-	// maxSigningRefusals is how many refused signatures the state remembers, by pod and refusal code. They are remembered so
-	// that a repeated refusal causes no further audit record.
+	// maxSigningRefusals is how many refused signatures the state remembers, by pod and refusal
+	// code. They are remembered so that a repeated refusal causes no further audit record.
 	maxSigningRefusals = 10_000
 )
 
-// SignatureDecisions is the result of a DecideSignatures command. It has one element for each key, in the order of the
-// command. The element is nil if the key may sign.
+// SignatureDecisions is the result of a DecideSignatures command. It has one element for each key,
+// in the order of the command. The element is nil if the key may sign.
 type SignatureDecisions []*Refusal
 
 // decideSignatures decides for each key on its own whether it may sign a block or an
@@ -99,9 +105,9 @@ func (w signingTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 	return Result{Value: list}
 }
 
-// decideForPod decides which of one pod's keys may sign a message. If the request is malformed, the caller passes the refusal
-// in the argument invalid, and every key gets that refusal. The command as a whole is not refused, because it also carries
-// the requests of other pods.
+// decideForPod decides which of one pod's keys may sign a message. If the request is malformed, the
+// caller passes the refusal in the argument invalid, and every key gets that refusal. The command
+// as a whole is not refused, because it also carries the requests of other pods.
 func (w signingTxn) decideForPod(
 	c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal,
 ) (list SignatureDecisions) {
@@ -141,9 +147,13 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 	return nil
 }
 
-// decideSignature checks a block or an attestation against the key's signing history, and stores the updated history. The
-// caller has checked that the pod may use the key.
-func (w signingTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
+// decideSignature checks a block or an attestation against the key's signing history, and stores
+// the updated history. The caller has checked that the pod may use the key.
+func (w signingTxn) decideSignature(
+	c *fsmpb.DecideSignatures,
+	r *fsmpb.SigningRequest,
+	pubkey []byte,
+) *Refusal {
 	h := w.signingHistory(pubkey)
 	next, refusal := decideMessage(h, r)
 	switch {
@@ -162,19 +172,24 @@ func (w signingTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningR
 	return refusal
 }
 
-// decideMessage returns the history after the message is signed, or a refusal. Both are nil if the message is a repeat.
-func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.SigningHistory, *Refusal) {
+// decideMessage returns the history after the message is signed, or a refusal. Both are nil if the
+// message is a repeat.
+func decideMessage(
+	h *fsmpb.SigningHistory,
+	r *fsmpb.SigningRequest,
+) (*fsmpb.SigningHistory, *Refusal) {
 	if a := r.GetAttestation(); a != nil {
 		return decideAttestation(h, a)
 	}
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOthers decides whether a key may sign a message after another party may have used the key. It first sets a low
-// watermark in the key's signing history, and then checks the message against that history.
+// decideAfterOthers decides whether a key may sign a message after another party may have used the
+// key. It first sets a low watermark in the key's signing history, and then checks the message
+// against that history.
 //
-// The current slot is the request's slot or the leader's slot, whichever is later. If those two slots differ by more than an
-// epoch, one clock is wrong, and nothing is stored.
+// The current slot is the request's slot or the leader's slot, whichever is later. If those two
+// slots differ by more than an epoch, one clock is wrong, and nothing is stored.
 func (w signingTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
@@ -184,18 +199,26 @@ func (w signingTxn) decideAfterOthers(
 	if max(slot, present)-min(slot, present) > length {
 		return nil, refuseSigningClocksDiffer(slot, present)
 	}
-	raised := w.afterOthers(h, ChainTime{Slot: max(slot, present), SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()})
+	raised := w.afterOthers(h, ChainTime{
+		Slot:          max(slot, present),
+		SlotsPerEpoch: length,
+		SlotMS:        c.GetSlotMs(),
+		WallMS:        w.cmd.GetWallMs(),
+	})
 	next, refusal := decideMessage(raised, r)
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// afterOthers returns an unknown history with a low watermark at the end of the epoch in which the other party was proven to have
-// stopped. If that was before genesis, the party can have signed nothing, and no watermark is needed.
+// afterOthers returns an unknown history with a low watermark at the end of the epoch in which the
+// other party was proven to have stopped. If that was before genesis, the party can have signed
+// nothing, and no watermark is needed.
 //
-// That epoch is not computed from the proof's timestamp, because the clock may have been wrong. Instead, the time that has
-// passed since the proof is subtracted from the current slot, and a margin is added.
+// That epoch is not computed from the proof's timestamp, because the clock may have been wrong.
+// Instead, the time that has passed since the proof is subtracted from the current slot, and a
+// margin is added.
 func (w signingTxn) afterOthers(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.SigningHistory {
-	last := slotBefore(now.Slot+unknownMarginSlots, w.sinceOthersStopped(w.key(h.GetPubkey())), now.SlotMS)
+	stoppedForMS := w.sinceOthersStopped(w.key(h.GetPubkey()))
+	last := slotBefore(now.Slot+unknownMarginSlots, stoppedForMS, now.SlotMS)
 	if w.follows(restoresEndInABarrier) {
 		last = max(last, restoreEnd(w.meta, now))
 	}
@@ -203,10 +226,14 @@ func (w signingTxn) afterOthers(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.S
 	if last < 0 && isEmpty && w.follows(watermarksBeginAtGenesis) {
 		return &fsmpb.SigningHistory{Pubkey: h.GetPubkey()}
 	}
-	// Never set the watermark below an epoch that is already in the history. An imported history can show that the key still
-	// signed after the other party was supposedly stopped.
+	// Never set the watermark below an epoch that is already in the history. An imported history
+	// can show that the key still signed after the other party was supposedly stopped.
 	length := now.SlotsPerEpoch
-	epoch := max(uint64(max(0, last))/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length)
+	epoch := max(
+		uint64(max(0, last))/length,
+		h.GetAttestation().GetTarget(),
+		h.GetBlock().GetSlot()/length,
+	)
 	if !w.follows(sourcesAreAssumed) {
 		return endUnknownHistory(h, epoch, length)
 	}
@@ -216,8 +243,8 @@ func (w signingTxn) afterOthers(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.S
 // beforeGenesis stands for any slot below 0.
 const beforeGenesis = -1
 
-// slotBefore returns the slot that was ms milliseconds before a slot, or [beforeGenesis]. It subtracts nothing if the length of a
-// slot is unknown.
+// slotBefore returns the slot that was ms milliseconds before a slot, or [beforeGenesis]. It
+// subtracts nothing if the length of a slot is unknown.
 func slotBefore(slot, ms, slotMS uint64) int64 {
 	passed := uint64(0)
 	if slotMS > 0 {
@@ -229,9 +256,10 @@ func slotBefore(slot, ms, slotMS uint64) int64 {
 	return int64(slot - passed) //nolint:gosec // slots are far below 2^63
 }
 
-// sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have stopped, or 0 if that is
-// unknown. Wall clocks can be wrong and cluster time advances in steps, so it measures with both and returns the shorter time.
-// That is the safe choice, because it leads to a later watermark.
+// sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have
+// stopped, or 0 if that is unknown. Wall clocks can be wrong and cluster time advances in steps, so
+// it measures with both and returns the shorter time. That is the safe choice, because it leads to
+// a later watermark.
 func (w signingTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
@@ -242,16 +270,18 @@ func (w signingTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	return min(uint64(w.clusterSecond()-second)*1000, uint64(byWall))
 }
 
-// explainWatermark changes the refusal to [LowWatermark] if the request conflicts only with a watermark, and not with a
-// message that the key is known to have signed. A watermark is a block or an attestation without a signing root in the
-// history. It comes from an import, or was set as a precaution.
+// explainWatermark changes the refusal to [LowWatermark] if the request conflicts only with a
+// watermark, and not with a message that the key is known to have signed. A watermark is a block or
+// an attestation without a signing root in the history. It comes from an import, or was set as a
+// precaution.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
 	switch {
 	case refusal == nil, refusal.Code == LowWatermark:
 	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
-		return refuseBlockBelowWatermark(h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
+		return refuseBlockBelowWatermark(
+			h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
 	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
 		return refuseAttestationBelowWatermark(
 			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), LowestSource(h), last.GetTarget())
@@ -259,7 +289,8 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 	return refusal
 }
 
-// signingHistory returns the history of a key. If none is stored, it returns an empty history that is marked unknown.
+// signingHistory returns the history of a key. If none is stored, it returns an empty history that
+// is marked unknown.
 func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	if h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
 		return h
@@ -267,8 +298,8 @@ func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{Pubkey: pubkey, Unknown: true}
 }
 
-// recordSigningRefusal writes an audit record the first time that a pod is refused with a given code. The rate limit for
-// refusals applies. Allowed signatures are not audited.
+// recordSigningRefusal writes an audit record the first time that a pod is refused with a given
+// code. The rate limit for refusals applies. Allowed signatures are not audited.
 func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
 	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
@@ -277,7 +308,8 @@ func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *R
 	w.meta.NextSigningRefusal++
 	row.Seq = w.meta.GetNextSigningRefusal()
 	mustInsert(w.txn, tableSigningRefusals, row)
-	if oldest := lowest[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, indexOrder); row.GetSeq()-oldest.GetSeq() >= maxSigningRefusals {
+	oldest := lowest[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, indexOrder)
+	if row.GetSeq()-oldest.GetSeq() >= maxSigningRefusals {
 		mustDelete(w.txn, tableSigningRefusals, oldest)
 	}
 	if !w.mayRecordRefusal() {
@@ -285,9 +317,13 @@ func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *R
 		return
 	}
 	w.append(&fsmpb.Audit{
-		Version: audit.Version, Term: w.term, Action: auditaction.KeySign.Name(), Object: hexName(pubkey),
+		Version: audit.Version,
+		Term:    w.term,
+		Action:  auditaction.KeySign.Name(),
+		Object:  hexName(pubkey),
 		Caller:  &fsmpb.Caller{Name: podName(p), Role: "pod", Credential: truncate(p.GetUid())},
-		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(refusal.Detail),
+		Outcome: audit.Refused(string(refusal.Code)),
+		Detail:  truncate(refusal.Detail),
 	})
 }
 
@@ -300,18 +336,23 @@ func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return first[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
 }
 
-// RefuseSigner asks the gate whether the pod may use the key through the remote signer, for a message that cannot be slashed.
+// RefuseSigner asks the gate whether the pod may use the key through the remote signer, for a
+// message that cannot be slashed.
 func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return v.RefuseUse(pubkey, Use{Purpose: ForMessage, Pod: p})
 }
 
-// ForeseeSignature tries to decide without a log entry whether the key may sign a block or an attestation. If final is false,
-// the leader must propose a DecideSignatures command.
+// ForeseeSignature tries to decide without a log entry whether the key may sign a block or an
+// attestation. If final is false, the leader must propose a DecideSignatures command.
 //
-// Two answers can be final: allowing a repeat of the last message, and refusing a slashable message. Such a message stays
-// slashable, because histories never decrease. A pod's first refusal with a given code usually still needs the command, which
-// writes the audit record.
-func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
+// Two answers can be final: allowing a repeat of the last message, and refusing a slashable
+// message. Such a message stays slashable, because histories never decrease. A pod's first refusal
+// with a given code usually still needs the command, which writes the audit record.
+func (v *View) ForeseeSignature(
+	p *fsmpb.Pod,
+	pubkey []byte,
+	r *fsmpb.SigningRequest,
+) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if h == nil || v.RefuseUse(pubkey, Use{Purpose: ForDuty, Pod: p}) != nil {
 		return nil, false //nolint:nilerr // only the command makes the refusal final
@@ -326,11 +367,16 @@ func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningReq
 	if conflictsAreExplained.holdsIn(v.Meta()) {
 		refusal = explainRace(v.txn, h, r, explainWatermark(h, r, refusal))
 	}
-	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)})
-	return refusal, refusal.Code == LostRace || first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
+	recorded := signingRefusalKey(&fsmpb.SigningRefusal{
+		PodUid: truncate(p.GetUid()),
+		Code:   string(refusal.Code),
+	})
+	return refusal, refusal.Code == LostRace ||
+		first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
 }
 
-// RemotePods returns the pods with this UID that have an allocation with the remote signer, or are in a shared pool.
+// RemotePods returns the pods with this UID that have an allocation with the remote signer, or are
+// in a shared pool.
 func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexUID, []byte(uid+"\x00")...) {
 		pods = append(pods, a.GetPod())
@@ -341,8 +387,8 @@ func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	return pods
 }
 
-// RefuseSlot returns the refusal for a message beyond the next epoch. The leader never proposes such a message, because
-// after signing it the key could sign nothing else until that epoch.
+// RefuseSlot returns the refusal for a message beyond the next epoch. The leader never proposes
+// such a message, because after signing it the key could sign nothing else until that epoch.
 func RefuseSlot(slot, present uint64) *Refusal {
 	return refuseSigningClocksDiffer(slot, present)
 }

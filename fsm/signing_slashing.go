@@ -6,15 +6,31 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// unknownMarginSlots is the tolerance for clock skew, in slots. A previous signer's clock may be this far ahead of the
-// leader's clock.
+// This file has the rules of slashing protection, as pure functions of one key's history.
+// signing.go says when they apply. A history keeps only the highest slot and epochs, as in the
+// minimal strategy of EIP-3076. That is enough, because these invariants hold:
+//
+//   - A new block has a higher slot than the history. So no slot gets two blocks.
+//   - A new attestation has a higher target than the history. So no target gets two votes.
+//   - Its source is not lower than the history's. So it surrounds no earlier attestation, and its
+//     higher target keeps it from being surrounded by one.
+//   - Only the last block or attestation can be repeated, and only if its signing root is known and
+//     equal.
+//   - A merge keeps the highest slot and epochs of both histories.
+//
+// No function changes the history that it is given.
+
+// unknownMarginSlots is the tolerance for clock skew, in slots. A previous signer's clock may be
+// this far ahead of the leader's clock.
 const unknownMarginSlots = 2
 
-// decideBlock returns the history after the key signs a block, or a refusal. Both are nil if the block is a repeat of the last one.
+// decideBlock returns the history after the key signs a block, or a refusal. Both are nil if the
+// block is a repeat of the last one.
 func decideBlock(h *fsmpb.SigningHistory, b *fsmpb.SignedBlock) (*fsmpb.SigningHistory, *Refusal) {
 	last := h.GetBlock()
 	switch {
-	case last != nil && b.GetSlot() == last.GetSlot() && isSameRoot(b.GetSigningRoot(), last.GetSigningRoot()):
+	case last != nil && b.GetSlot() == last.GetSlot() &&
+		isSameRoot(b.GetSigningRoot(), last.GetSigningRoot()):
 		return nil, nil
 	case last != nil && b.GetSlot() <= last.GetSlot():
 		return nil, refuseBlockSlotUsed(h.GetPubkey(), b.GetSlot(), last.GetSlot())
@@ -24,12 +40,17 @@ func decideBlock(h *fsmpb.SigningHistory, b *fsmpb.SignedBlock) (*fsmpb.SigningH
 	return next, nil
 }
 
-// decideAttestation returns the history after the key signs an attestation, or a refusal. Both are nil if the attestation is
-// a repeat of the last one. Sources and targets never decrease, so no attestation surrounds another.
-func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fsmpb.SigningHistory, *Refusal) {
+// decideAttestation returns the history after the key signs an attestation, or a refusal. Both are
+// nil if the attestation is a repeat of the last one. Sources and targets never decrease, so no
+// attestation surrounds another.
+func decideAttestation(
+	h *fsmpb.SigningHistory,
+	a *fsmpb.SignedAttestation,
+) (*fsmpb.SigningHistory, *Refusal) {
 	last := h.GetAttestation()
 	switch {
-	case last != nil && a.GetTarget() == last.GetTarget() && isSameRoot(a.GetSigningRoot(), last.GetSigningRoot()):
+	case last != nil && a.GetTarget() == last.GetTarget() &&
+		isSameRoot(a.GetSigningRoot(), last.GetSigningRoot()):
 		return nil, nil
 	case a.GetSource() > a.GetTarget():
 		return nil, refuseAttestationEpochsInvalid(h.GetPubkey(), a.GetSource(), a.GetTarget())
@@ -49,8 +70,9 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 // isSameRoot reports whether both roots are known and equal.
 func isSameRoot(a, b []byte) bool { return len(a) > 0 && bytes.Equal(a, b) }
 
-// endUnknownHistory returns a copy of h with a low watermark at the end of the given epoch. The watermark covers everything
-// that another party could have signed until then, so the copy is no longer marked unknown.
+// endUnknownHistory returns a copy of h with a low watermark at the end of the given epoch. The
+// watermark covers everything that another party could have signed until then, so the copy is no
+// longer marked unknown.
 func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	next := mergeHistory(h, &fsmpb.SigningHistory{
 		Block: &fsmpb.SignedBlock{Slot: (epoch+1)*slotsPerEpoch - 1},
@@ -61,8 +83,9 @@ func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fs
 	return next
 }
 
-// mergeHistory combines two signing histories of a key, and keeps the highest slot and epochs. If both have the same slot or
-// target with different signing roots, the result has no root, so that neither message can be repeated.
+// mergeHistory combines two signing histories of a key, and keeps the highest slot and epochs. If
+// both have the same slot or target with different signing roots, the result has no root, so that
+// neither message can be repeated.
 func mergeHistory(h, other *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	next.Block = mergeBlocks(h.GetBlock(), other.GetBlock())
@@ -91,7 +114,10 @@ func mergeAttestations(a, b *fsmpb.SignedAttestation) *fsmpb.SignedAttestation {
 	if b == nil {
 		return a
 	}
-	highest := &fsmpb.SignedAttestation{Source: max(a.GetSource(), b.GetSource()), Target: max(a.GetTarget(), b.GetTarget())}
+	highest := &fsmpb.SignedAttestation{
+		Source: max(a.GetSource(), b.GetSource()),
+		Target: max(a.GetTarget(), b.GetTarget()),
+	}
 	switch {
 	case a.GetTarget() > b.GetTarget(), isSameRoot(a.GetSigningRoot(), b.GetSigningRoot()):
 		highest.SigningRoot = a.GetSigningRoot()
@@ -104,7 +130,10 @@ func mergeAttestations(a, b *fsmpb.SignedAttestation) *fsmpb.SignedAttestation {
 // copyHistory leaves out the SourceBound, which holds only for an unchanged history.
 func copyHistory(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{
-		Pubkey: h.GetPubkey(), Unknown: h.GetUnknown(), Block: h.GetBlock(), Attestation: h.GetAttestation(),
+		Pubkey:        h.GetPubkey(),
+		Unknown:       h.GetUnknown(),
+		Block:         h.GetBlock(),
+		Attestation:   h.GetAttestation(),
 		AssumedSource: h.GetAssumedSource(),
 	}
 }
