@@ -72,6 +72,7 @@ linters:
             - github.com/keysteward/keysteward/api/wire
             - github.com/keysteward/keysteward/fsm/audit
             - github.com/keysteward/keysteward/fsm/refusaltext
+            - github.com/keysteward/keysteward/fsm/signerreason
             - github.com/keysteward/keysteward/node/atomicfile
             - github.com/keysteward/keysteward/node/backup$
             - github.com/keysteward/keysteward/node/ethereum/signinghistory

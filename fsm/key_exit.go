@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
@@ -17,7 +18,7 @@ const MaxExits = 1000
 const ExitAction = auditaction.KeyExitName
 
 // ExitLimit means that a pool has reached its daily limit of exits.
-const ExitLimit Code = "exit-limit"
+const ExitLimit = Code(signerreason.ExitLimit)
 
 const tableCountedExits = "counted_exits"
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
@@ -17,7 +18,7 @@ import (
 const MaxPoolPods = 1000
 
 // LostRace means that a signature was refused because another pod of the pool has signed a different message for the same duty.
-const LostRace Code = "lost-race"
+const LostRace = Code(signerreason.LostRace)
 
 const tablePoolPods = "pool_pods"
 

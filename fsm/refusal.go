@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
 // Code says why a command was refused. The values must never change. They go into a hash that must be equal on all members,
@@ -22,7 +23,7 @@ const (
 	// KeyInUse means that the key is held, shared, reserved or in quarantine, or has a pending deposit.
 	KeyInUse Code = "key-in-use"
 	// Invalid means that a field of the command is invalid.
-	Invalid Code = "invalid"
+	Invalid = Code(signerreason.Invalid)
 	// SeedExists means that the cluster already has a different seed.
 	SeedExists Code = "seed-exists"
 	// SeedMissing means that the cluster has no seed yet.
@@ -70,18 +71,18 @@ const (
 	// DamagedBackup means that the upload is not a backup, or is not the backup that the command describes.
 	DamagedBackup Code = "damaged-backup"
 	// NotHolder means that the pod does not hold the key through the remote signer.
-	NotHolder Code = "not-holder"
+	NotHolder = Code(signerreason.NotHolder)
 	// CustodyFixed means that a pod tried to switch between holding its keys as keystores and using the remote signer.
 	CustodyFixed Code = "custody-fixed"
 	// Slashable means that the signature could get the validator slashed.
-	Slashable Code = "slashable"
+	Slashable = Code(signerreason.Slashable)
 	// HistoryUnknown means that the cluster does not know what the key has signed elsewhere. To rule out a conflict, the key
 	// may not sign until the current epoch has ended.
-	HistoryUnknown Code = "history-unknown"
+	HistoryUnknown = Code(signerreason.HistoryUnknown)
 	// LowWatermark means that another party may have signed a conflicting message before the key came to the remote signer.
-	LowWatermark Code = "low-watermark"
+	LowWatermark = Code(signerreason.LowWatermark)
 	// ClockDiffers means that the slot of a message is too far from the current slot by the leader's clock.
-	ClockDiffers Code = "clock-differs"
+	ClockDiffers = Code(signerreason.ClockDiffers)
 	// NotPending means that the deposit has no signed transaction that waits for inclusion.
 	NotPending Code = "not-pending"
 )

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
@@ -20,7 +21,7 @@ const tablePauses = "pauses"
 const MaxPauseTargets = 1000
 
 // Paused means that signing with the key is paused.
-const Paused Code = "paused"
+const Paused = Code(signerreason.Paused)
 
 // AllTarget returns the pause target that covers every key.
 func AllTarget() *fsmpb.PauseTarget { return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_ALL} }

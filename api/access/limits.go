@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
@@ -35,10 +36,10 @@ const (
 
 // These are the reasons for exceeded limits, as metrics show them.
 const (
-	tooMuchAtOnce   = "too-much-at-once"
-	tooManyReports  = "too-many-reports"
-	tooManyChanges  = "too-many-changes"
-	tooManyRequests = "too-many-requests"
+	tooMuchAtOnce   = string(signerreason.TooMuchAtOnce)
+	tooManyReports  = string(signerreason.TooManyReports)
+	tooManyChanges  = string(signerreason.TooManyChanges)
+	tooManyRequests = string(signerreason.TooManyRequests)
 )
 
 type limits struct {

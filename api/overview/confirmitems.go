@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -128,7 +129,7 @@ func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 // unverifiedItems names the members that fail votes because their beacon nodes say nothing about them.
 func (s *snapshot) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	isTelling := func(r wire.SigningRefusals) bool {
-		isOneLateBlock := r.Reason == "unavailable" && r.Last.Sub(r.First) < conflictGrace
+		isOneLateBlock := r.Reason == string(signerreason.Unavailable) && r.Last.Sub(r.First) < conflictGrace
 		return 2*r.Unverified > r.Count && !isOneLateBlock && !s.isOver(view, r, epoch)
 	}
 	for _, m := range s.cluster.Members {

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -112,7 +113,9 @@ func (s *snapshot) knowsRequestsAt(at time.Time) bool {
 		r := s.reports[m.ID]
 		complete := !r.Proposals.Since.IsZero() && r.Proposals.Since.Before(at)
 		refusedUnread := slices.ContainsFunc(r.Refusals, func(refused wire.SigningRefusals) bool {
-			return slices.Contains([]string{"unauthenticated", "expired-token"}, refused.Reason) && refused.Last.After(at)
+			reason := signerreason.Code(refused.Reason)
+			unread := reason == signerreason.Unauthenticated || reason == signerreason.ExpiredToken
+			return unread && refused.Last.After(at)
 		})
 		if r.unreachable || refusedUnread || (r.Signer && !complete) {
 			return false

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
@@ -71,21 +72,21 @@ type refusalRule struct {
 // refusalRules lists the reasons for refusing a signature that raise an attention item. Conflicts are not in this map, because
 // they have their own items. Expected refusals are not in it either. Examples are a key that has only just moved to the pod,
 // and a client that sends its password only after an HTTP challenge.
-var refusalRules = map[string]refusalRule{
-	"malformed":          {},
-	"invalid":            {},
-	"fee-recipient":      {},
-	"unconfirmed":        {},
-	"clock-differs":      {grace: conflictGrace},
-	"unauthenticated":    {grace: conflictGrace},
-	"unknown-key":        {grace: conflictGrace},
-	"no-share":           {grace: conflictGrace},
-	"late-request":       {grace: conflictGrace},
-	"not-in-share":       {grace: 15 * time.Minute},
-	"too-much-at-once":   {grace: conflictGrace, overLimit: true},
-	"too-many-decisions": {grace: conflictGrace, overLimit: true},
-	"too-many-reports":   {grace: conflictGrace, overLimit: true},
-	"too-many-changes":   {grace: conflictGrace, overLimit: true},
+var refusalRules = map[signerreason.Code]refusalRule{
+	signerreason.Malformed:        {},
+	signerreason.Invalid:          {},
+	signerreason.FeeRecipient:     {},
+	signerreason.Unconfirmed:      {},
+	signerreason.ClockDiffers:     {grace: conflictGrace},
+	signerreason.Unauthenticated:  {grace: conflictGrace},
+	signerreason.UnknownKey:       {grace: conflictGrace},
+	signerreason.NoShare:          {grace: conflictGrace},
+	signerreason.LateRequest:      {grace: conflictGrace},
+	signerreason.NotInShare:       {grace: 15 * time.Minute},
+	signerreason.TooMuchAtOnce:    {grace: conflictGrace, overLimit: true},
+	signerreason.TooManyDecisions: {grace: conflictGrace, overLimit: true},
+	signerreason.TooManyReports:   {grace: conflictGrace, overLimit: true},
+	signerreason.TooManyChanges:   {grace: conflictGrace, overLimit: true},
 }
 
 // isOver reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
@@ -96,15 +97,16 @@ func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Dur
 	// Two epochs without a refusal mean that the problem is fixed. Every validator attests within that time, so a client that
 	// still had the problem would have been refused again.
 	cured := epoch > 0 && quiet > max(2*epoch, conflictGrace)
-	switch r.Reason {
-	case "fee-recipient": // A quiet period proves nothing, because clients rarely repeat their registrations.
+	switch signerreason.Code(r.Reason) {
+	case signerreason.FeeRecipient: // A quiet period proves nothing, because clients rarely repeat their registrations.
 		return r.Corrected
-	case "no-share": // A short quiet period is enough, because a signer-proxy sends its report every second.
+	case signerreason.NoShare: // A short quiet period is enough, because a signer-proxy sends its report every second.
 		return duringRestore || quiet > conflictGrace
-	case "not-in-share", "unknown-key", "unauthenticated":
+	case signerreason.NotInShare, signerreason.UnknownKey, signerreason.Unauthenticated:
 		return duringRestore || cured
+	default:
+		return cured
 	}
-	return cured
 }
 
 // followsRecipientChange reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
@@ -117,7 +119,8 @@ func (s *snapshot) followsRecipientChange(view *fsm.View, r wire.SigningRefusals
 
 func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, r := range s.refusals() {
-		rule, raisesItem := refusalRules[r.Reason]
+		reason := signerreason.Code(r.Reason)
+		rule, raisesItem := refusalRules[reason]
 		if !raisesItem || r.Last.Sub(r.First) < rule.grace || s.isOver(view, r, epoch) || s.wentToAnotherMember(r) {
 			continue
 		}
@@ -134,21 +137,21 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if rule.overLimit {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}
-		if r.Reason == "fee-recipient" && view.PoolPod(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}) != nil {
+		if reason == signerreason.FeeRecipient && view.PoolPod(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}) != nil {
 			it.grace = epoch // A client that has just started can register before its proxy has set the address.
 		}
-		if r.Reason == "fee-recipient" && s.followsRecipientChange(view, r, epoch) {
+		if reason == signerreason.FeeRecipient && s.followsRecipientChange(view, r, epoch) {
 			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
-		} else if r.Reason == "fee-recipient" {
+		} else if reason == signerreason.FeeRecipient {
 			it.kind = attention.FeeRecipient
 			it.title = it.object + " has another fee recipient than its pool"
 			it.action = "Correct the validator client's fee recipient. The fees of its blocks go to that address, or from Gloas on are lost."
 		}
-		if pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}); r.Reason == "fee-recipient" &&
-			fsm.FeeRecipientReverted(view.Pool(pool)) {
+		pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
+		if reason == signerreason.FeeRecipient && fsm.FeeRecipientReverted(view.Pool(pool)) {
 			it.action = "A restore gave the pool another fee recipient. Do not change the client before you have read keysteward restore status."
 		}
-		if r.Reason == "unconfirmed" {
+		if reason == signerreason.Unconfirmed {
 			it.kind = attention.AttestationRefused
 			it.title = it.object + " asks for attestations that the beacon nodes do not confirm"
 			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake." +
@@ -163,7 +166,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 func (s *snapshot) blameCluster(epoch time.Duration) {
 	unserved := map[string]bool{}
 	for _, r := range s.refusals() {
-		if r.Reason == "unavailable" && !allUnverified(r) && s.at.Sub(r.Last) < 2*epoch {
+		if r.Reason == string(signerreason.Unavailable) && !allUnverified(r) && s.at.Sub(r.Last) < 2*epoch {
 			unserved[r.Namespace+"/"+r.Pod] = true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
@@ -87,8 +88,8 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if f.Pod == nil {
 		f.Pod = holder.Named()
 	}
-	var status int
-	status, f.Reason = classify(r, err)
+	status, reason := classify(r, err)
+	f.Reason = string(reason)
 	if limit := limitOf(err); limit != "" {
 		f.Reason = limit
 		status = http.StatusInternalServerError
@@ -105,7 +106,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 			status = http.StatusNotFound
 		}
 		err = errors.New(strings.TrimPrefix(err.Error(), signer.ErrRefused.Error()+": "))
-		f.Reason = "no-share"
+		f.Reason = string(signerreason.NoShare)
 	}
 	f.Err = err
 	// Count the failure, unless it is a server error (5xx) in answer to a signer-proxy's status report. The proxy repeats that
@@ -135,37 +136,37 @@ func limitOf(err error) string {
 }
 
 // classify returns a status that validator clients understand, and the reason for metrics and logs.
-func classify(r *http.Request, err error) (status int, reason string) {
+func classify(r *http.Request, err error) (status int, reason signerreason.Code) {
 	var invalid *message.Error
 	var denied *problem.Problem
 	switch {
 	case errors.Is(err, access.ErrExpiredToken):
-		return http.StatusUnauthorized, "expired-token"
+		return http.StatusUnauthorized, signerreason.ExpiredToken
 	case errors.As(err, &denied):
 		if denied.Kind.Status != http.StatusUnauthorized && denied.Kind.Status != http.StatusForbidden {
 			// Kubernetes is unreachable, or the address has sent too many wrong tokens.
-			return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable)
+			return http.StatusInternalServerError, signerreason.Unavailable
 		}
 		if !hasCredentials(r) {
-			return http.StatusUnauthorized, "no-credentials"
+			return http.StatusUnauthorized, signerreason.NoCredentials
 		}
-		return http.StatusUnauthorized, "unauthenticated"
+		return http.StatusUnauthorized, signerreason.Unauthenticated
 	case errors.As(err, &invalid) && (invalid.Kind == message.Incomplete || invalid.Kind == message.WrongRoot):
-		return http.StatusInternalServerError, "malformed"
+		return http.StatusInternalServerError, signerreason.Malformed
 	case invalid != nil && invalid.Kind == message.NotSigned:
-		return http.StatusBadRequest, "not-signed"
+		return http.StatusBadRequest, signerreason.NotSigned
 	case invalid != nil, errors.As(err, new(*http.MaxBytesError)):
-		return http.StatusBadRequest, "malformed"
+		return http.StatusBadRequest, signerreason.Malformed
 	case errors.Is(err, errBody): // The client gave up, which does not mean that it is misconfigured.
-		return http.StatusBadRequest, "interrupted"
+		return http.StatusBadRequest, signerreason.Interrupted
 	case errors.Is(err, errPath):
-		return http.StatusNotFound, "unknown-path"
+		return http.StatusNotFound, signerreason.UnknownPath
 	case errors.Is(err, signer.ErrUnknownKey), errors.Is(err, access.ErrNotVisible):
-		return http.StatusNotFound, signer.ReasonOf(signer.ErrUnknownKey)
+		return http.StatusNotFound, signerreason.UnknownKey
 	case errors.Is(err, access.ErrNoHolder):
-		return http.StatusPreconditionFailed, string(fsm.NotHolder)
+		return http.StatusPreconditionFailed, signerreason.NotHolder
 	case errors.Is(err, signer.ErrRefused), errors.Is(err, access.ErrAmbiguous):
-		return http.StatusPreconditionFailed, signer.ReasonOf(err)
+		return http.StatusPreconditionFailed, signerreason.Code(signer.ReasonOf(err))
 	}
-	return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable)
+	return http.StatusInternalServerError, signerreason.Unavailable
 }

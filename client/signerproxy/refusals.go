@@ -4,33 +4,16 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
 // This file finds the kind of a node's answer (inquiry.go), and remembers the refusals on which the
 // nodes have agreed.
-
-// ownReasons has the exceptions: the refusals of a node that has not checked the message, and may have other tokens or flags than the
-// rest. Such a refusal is returned only if the other nodes have nothing better. A reason that is not listed is final.
-var ownReasons = []string{
-	// The node does not know the caller.
-	"unauthenticated", "no-credentials", "expired-token",
-	// It does not know the key, or that the pod has it.
-	"unknown-key", "not-holder", "no-share",
-	// It has another chain.
-	"invalid", "malformed",
-	// It does not know the route or the type, or has not received the whole request.
-	"unknown-path", "not-signed", "interrupted",
-	// It has another clock.
-	"clock-differs",
-	// It is at a limit.
-	"too-much-at-once", "too-many-decisions", "too-many-reports", "too-many-changes", "too-many-requests",
-}
 
 const (
 	publicKeysPath = "/api/v1/eth2/publicKeys"
@@ -54,7 +37,7 @@ func kindOf(r *http.Request, a *answer) replyKind {
 		return finalRefusal
 	case f.Unopposed, a.status >= http.StatusInternalServerError:
 		return nodeFailure
-	case mayProtect && !slices.Contains(ownReasons, f.Reason):
+	case mayProtect && signerreason.Code(f.Reason).Class() != signerreason.Local:
 		return finalRefusal
 	case f.Code == 0 && !a.isOurs():
 		return notKeysteward

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -11,27 +10,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-const (
-	attentionBegin = "<!-- From here on, make generate writes the text from api/attention. -->\n"
-	attentionEnd   = "<!-- End of the generated text. -->\n"
-)
-
-// withAttentionTables returns the page with new tables of attention items between its two markers.
-func withAttentionTables(path string) (string, error) {
-	page, err := os.ReadFile(path) //nolint:gosec // the developer names the page
-	if err != nil {
-		return "", err
-	}
-	before, rest, _ := strings.Cut(string(page), attentionBegin)
-	_, after, found := strings.Cut(rest, attentionEnd)
-	if !found {
-		return "", fmt.Errorf("%s lacks the line %q, or after it %q", path, attentionBegin, attentionEnd)
-	}
-	tables := attentionTable("the cluster", wire.AreaCluster) +
+// attentionTables returns the manual's sections about attention items.
+func attentionTables() string {
+	return attentionTable("the cluster", wire.AreaCluster) +
 		attentionTable("validator keys", wire.AreaKeys) +
 		attentionTable("deposits", wire.AreaDeposits) +
 		attentionTable("logical clouds", wire.AreaClouds)
-	return before + attentionBegin + tables + "\n" + attentionEnd + after, nil
 }
 
 // attentionTable returns the section about one area, with the critical items first.

@@ -1,9 +1,9 @@
 // Command reference generates documentation from the keysteward command: the pages of the server's flags and of all
-// commands, the tables of attention items, man pages, and shell completions.
+// commands, the tables of attention items and of the signer's reasons, man pages, and shell completions.
 //
 //	go run ./scripts/reference configuration FILE
 //	go run ./scripts/reference commands FILE
-//	go run ./scripts/reference attention PAGE FILE     a copy of PAGE with current tables
+//	go run ./scripts/reference monitoring PAGE FILE    a copy of PAGE with current tables
 //	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths that Debian
 //	                                                   uses below /; date in seconds since 1970
 package main
@@ -35,12 +35,8 @@ func run(args []string) error {
 		return write(args[1], configuration(server.FlagGroups()))
 	case len(args) == 2 && args[0] == "commands":
 		return write(args[1], commandPage(program()))
-	case len(args) == 3 && args[0] == "attention":
-		page, err := withAttentionTables(args[1])
-		if err != nil {
-			return err
-		}
-		return write(args[2], page)
+	case len(args) == 3 && args[0] == "monitoring":
+		return rewrite(args[1], args[2], withMonitoringTables)
 	case len(args) == 3 && args[0] == "share":
 		seconds, err := strconv.ParseInt(args[2], 10, 64)
 		if err != nil {
@@ -51,7 +47,7 @@ func run(args []string) error {
 			completions(program(), filepath.Join(args[1], "usr/share")),
 		)
 	}
-	return errors.New("usage: reference configuration FILE | commands FILE | attention PAGE FILE | share FOLDER SECONDS")
+	return errors.New("usage: reference configuration FILE | commands FILE | monitoring PAGE FILE | share FOLDER SECONDS")
 }
 
 // program returns the keysteward command like main.
@@ -59,6 +55,19 @@ func program() *cobra.Command {
 	root := cli.New("")
 	server.AddCommands(root, "")
 	return root
+}
+
+// rewrite copies a file of which only parts are generated, and lets update replace those parts.
+func rewrite(from, to string, update func(text string) (string, error)) error {
+	text, err := os.ReadFile(from) //nolint:gosec // the developer names the file
+	if err != nil {
+		return err
+	}
+	updated, err := update(string(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w", from, err)
+	}
+	return write(to, updated)
 }
 
 func write(path, text string) error {

@@ -7,10 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/test/rafttest"
@@ -88,13 +85,26 @@ var otherCodes = strings.Fields(`
 	seed-exists seed-missing stale-fence stale-generation stale-index stale-keyring stale-nonce stale-seal stale-session token-exists
 	too-many too-many-tokens wrong-state`)
 
+// The table repeats the list of reasons on purpose: a change must be made in both.
+func TestEveryListedReasonHasARow(t *testing.T) {
+	t.Parallel()
+	listed := make(map[string]bool)
+	for _, r := range signerreason.All() {
+		listed[string(r.Code)] = r.Class == signerreason.Final
+	}
+	tested := make(map[string]bool)
+	for reason, row := range reasons {
+		tested[reason] = row.final
+	}
+	require.Equal(t, listed, tested, "each reason needs a row that says whether it is final")
+}
+
 func TestEveryReasonThroughTheProxy(t *testing.T) {
 	t.Parallel()
 	rows := maps.Clone(reasons)
 	for _, code := range otherCodes {
 		rows[code] = row{final, nil}
 	}
-	require.ElementsMatch(t, declaredReasons(t), slices.Collect(maps.Keys(rows)), "each reason needs a row that says whether it is final")
 	rows["of-a-later-version"] = row{final, nil}
 
 	for reason, row := range rows {
@@ -129,51 +139,6 @@ func (c *cluster) check(reason string, isFinal bool, provoke func(*cluster) answ
 	require.Equal(c, http.StatusPreconditionFailed, w.Code, reason)
 	require.Contains(c, w.Body.String(), `"reason":"`+reason+`"`)
 	require.Zero(c, last.asked.Load(), reason)
-}
-
-// declaredReasons finds the reasons in the code that gives them, and in the manual's table.
-func declaredReasons(t *testing.T) []string {
-	t.Helper()
-	const (
-		word = `([a-z-]+)`
-		code = `Code(?: = |\(|: )"` + word + `"`
-	)
-	var list []string
-	for files, pattern := range map[string]string{
-		"fsm/*.go":                        code,
-		"node/ethereum/s[hi]*/*.go":       code,
-		"node/ethereum/signer/metrics.go": `return "` + word + `"`,
-		"api/signer/*.go":                 `(?:return http\.\w+,|Reason =) "` + word + `"`,
-		"api/access/limits.go":            `= "` + word + `"`,
-		"docs/operate/monitoring.md":      "(?m)(?:^\\||`,) `" + word,
-	} {
-		names, err := filepath.Glob("../../../" + files)
-		require.NoError(t, err)
-		before := len(list)
-		for _, name := range names {
-			for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(relevantText(t, name), -1) {
-				list = append(list, match[1])
-			}
-		}
-		require.Greater(t, len(list), before, "%s has no reasons: where have they moved?", files)
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
-}
-
-func relevantText(t *testing.T, name string) string {
-	t.Helper()
-	if strings.HasSuffix(name, "_test.go") {
-		return ""
-	}
-	content, err := os.ReadFile(name)
-	require.NoError(t, err)
-	_, rest, isManual := strings.Cut(string(content), "| reason | meaning |")
-	if !isManual {
-		return string(content)
-	}
-	table, _, _ := strings.Cut(rest, "\n\n")
-	return table
 }
 
 func injected(reason string) func(*cluster) answer {

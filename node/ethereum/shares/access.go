@@ -8,13 +8,14 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // These refusal codes do not come from the state machine, because they play no part in slashing protection.
 const (
-	NotInShare fsm.Code = "not-in-share"
-	PodFailed  fsm.Code = "pod-failed"
+	NotInShare = fsm.Code(signerreason.NotInShare)
+	PodFailed  = fsm.Code(signerreason.PodFailed)
 )
 
 // slotsAhead is how many slots in advance a pod of a shared pool may have a block or an attestation signed. After a signature

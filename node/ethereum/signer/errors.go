@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
 // [Signer.Sign] returns these errors. In each case, nothing was signed.
@@ -23,12 +24,12 @@ var (
 // These refusal codes do not come from the state machine. A node decides them on its own, because they play no part in
 // slashing protection.
 const (
-	WrongRecipient   fsm.Code = "fee-recipient"
-	Unconfirmed      fsm.Code = "unconfirmed"
-	SupersededFork   fsm.Code = "fork-version"
-	LateRequest      fsm.Code = "late-request"
-	TooManyDecisions fsm.Code = "too-many-decisions"
-	TooManyChanges   fsm.Code = "too-many-changes"
+	WrongRecipient   = fsm.Code(signerreason.FeeRecipient)
+	Unconfirmed      = fsm.Code(signerreason.Unconfirmed)
+	SupersededFork   = fsm.Code(signerreason.ForkVersion)
+	LateRequest      = fsm.Code(signerreason.LateRequest)
+	TooManyDecisions = fsm.Code(signerreason.TooManyDecisions)
+	TooManyChanges   = fsm.Code(signerreason.TooManyChanges)
 )
 
 // refusedError converts a refusal to an error that wraps ErrRefused.

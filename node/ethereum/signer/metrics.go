@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
 type metrics struct {
@@ -63,11 +64,11 @@ func ReasonOf(err error) string {
 	case errors.As(err, &refusal) && refusal.Code == TooManyDecisions:
 		return string(TooManyDecisions)
 	case errors.Is(err, ErrUnavailable):
-		return "unavailable"
+		return string(signerreason.Unavailable)
 	case errors.Is(err, ErrUnknownKey):
-		return "unknown-key"
+		return string(signerreason.UnknownKey)
 	case refusal != nil:
 		return string(refusal.Code)
 	}
-	return "invalid"
+	return string(signerreason.Invalid)
 }
