@@ -1,5 +1,6 @@
 // Package attention declares the kinds of problems that need a person. Package overview finds the problems themselves, which
-// are called items. The metric keysteward_attention and the tables in docs/operate/monitoring.md are built from the declarations.
+// are called items. The metric keysteward_attention, the tables in docs/operate/monitoring.md and the codes of the Helm chart's
+// alerts are built from the declarations.
 package attention
 
 import (
@@ -23,7 +24,7 @@ const (
 	critical = wire.SeverityCritical
 	warning  = wire.SeverityWarning
 
-	// generalAlert fires for every code that the Helm chart does not name.
+	// generalAlert fires for every code that belongs to no other alert of the Helm chart.
 	generalAlert = "KeystewardNeedsAttention"
 	noAlert      = ""
 	// byAlert is the runbook's table of short remedies. A kind that names it needs a row there.

@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"cmp"
 	"os"
 	"regexp"
 	"strings"
@@ -31,47 +30,19 @@ func TestDeclarationsAreComplete(t *testing.T) {
 	require.Nil(t, Of(wire.AttentionItem{Code: "of-a-newer-server"}))
 }
 
-// chartRow is the row of the chart's table of alerts that names a code.
-type chartRow struct {
-	alert, runbook string
-	// covered means that the code fires no alert by itself.
-	covered bool
-}
-
-func chartRows(t *testing.T) map[string]chartRow {
-	t.Helper()
-	rows := make(map[string]chartRow)
-	for _, text := range strings.Split(read(t, "cluster/deploy/chart/templates/monitoring.yaml"), "- alert: ")[1:] {
-		alert, _, _ := strings.Cut(text, "\n")
-		values := make(map[string]string)
-		for line := range strings.Lines(text) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
-			values[name] = value
-		}
-		for _, list := range []string{"attention", "covers"} {
-			for _, code := range regexp.MustCompile(`[a-z-]+`).FindAllString(values[list], -1) {
-				require.NotContains(t, rows, code, "two alerts name it")
-				rows[code] = chartRow{alert: alert, runbook: values["runbook"], covered: list == "covers"}
-			}
-		}
-	}
-	return rows
-}
-
-func TestChartHasTheDeclaredAlerts(t *testing.T) {
+func TestChartHasEachAlertWithTheSameRunbook(t *testing.T) {
 	t.Parallel()
-	rows := chartRows(t)
+	chart := read(t, "cluster/deploy/chart/templates/monitoring.yaml")
+	runbook := regexp.MustCompile(`(?m)^ +runbook: (.*)$`)
 	for _, k := range All() {
-		row := rows[k.Code()]
-		delete(rows, k.Code())
 		if k.Alert() == noAlert {
-			require.True(t, row.covered, "%s declares no alert, but fires one", k.Code())
-		} else {
-			require.Equal(t, k.Alert(), cmp.Or(row.alert, generalAlert), k.Code())
+			continue
 		}
-		if row.runbook != "" {
-			require.Equal(t, k.Runbook(), row.runbook, k.Code())
+		_, rest, found := strings.Cut(chart, "- alert: "+k.Alert()+"\n")
+		require.True(t, found, "the chart lacks the alert of %s", k.Code())
+		row, _, _ := strings.Cut(rest, "- alert: ")
+		if match := runbook.FindStringSubmatch(row); match != nil {
+			require.Equal(t, k.Runbook(), match[1], k.Code())
 		}
 	}
-	require.Empty(t, rows, "the chart names codes that are not declared")
 }

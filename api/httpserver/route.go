@@ -37,6 +37,9 @@ func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (
 	return Route{Method: method, Path: path, access: who, servedBy: by, Query: query, handle: handle}
 }
 
+// Roles returns the roles that may call the route. The lists in openapi.yaml are generated from them.
+func (r Route) Roles() []access.Role { return slices.Clone(r.access.Roles) }
+
 // WithLists adds query parameters that can be repeated.
 func (r Route) WithLists(names ...string) Route {
 	r.Query = slices.Concat(r.Query, names)

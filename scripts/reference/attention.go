@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,4 +41,36 @@ func attentionTable(subject string, area wire.Area) string {
 		return table.String()
 	}
 	return table.String() + "\n" + notes.String()
+}
+
+const alertCodesFormat = `{{- /* Written by make generate from api/attention: change it there. monitoring.yaml uses these lists. */}}
+{{- define "keysteward.alertCodes" }}
+%s{{- end }}
+
+{{- define "keysteward.codesWithoutAlert" }}
+[%s]
+{{- end }}
+`
+
+// alertCodes returns the chart's templates that list the codes of each alert.
+func alertCodes() string {
+	codes := make(map[string][]string)
+	for _, k := range attention.All() {
+		codes[k.Alert()] = append(codes[k.Alert()], k.Code())
+	}
+	list := func(alert string) string {
+		return strings.Join(slices.Sorted(slices.Values(codes[alert])), ", ")
+	}
+	const (
+		noAlert = ""
+		// generalAlert needs no list, because it fires for all remaining codes.
+		generalAlert = "KeystewardNeedsAttention"
+	)
+	var rows strings.Builder
+	for _, alert := range slices.Sorted(maps.Keys(codes)) {
+		if alert != noAlert && alert != generalAlert {
+			fmt.Fprintf(&rows, "%s: [%s]\n", alert, list(alert))
+		}
+	}
+	return fmt.Sprintf(alertCodesFormat, rows.String(), list(noAlert))
 }

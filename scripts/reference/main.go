@@ -1,9 +1,11 @@
-// Command reference generates documentation from the keysteward command: the pages of the server's flags and of all
-// commands, the tables of attention items and of the signer's reasons, man pages, and shell completions.
+// Command reference generates the files that repeat declarations in Go code: pages and tables of the manual, the
+// codes of the chart's alerts, the roles in the OpenAPI document, man pages, and shell completions.
 //
 //	go run ./scripts/reference configuration FILE
 //	go run ./scripts/reference commands FILE
 //	go run ./scripts/reference monitoring PAGE FILE    a copy of PAGE with current tables
+//	go run ./scripts/reference alerts FILE
+//	go run ./scripts/reference roles DOCUMENT FILE     a copy of DOCUMENT with current lists after "Roles:"
 //	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths that Debian
 //	                                                   uses below /; date in seconds since 1970
 package main
@@ -37,6 +39,10 @@ func run(args []string) error {
 		return write(args[1], commandPage(program()))
 	case len(args) == 3 && args[0] == "monitoring":
 		return rewrite(args[1], args[2], withMonitoringTables)
+	case len(args) == 2 && args[0] == "alerts":
+		return write(args[1], alertCodes())
+	case len(args) == 3 && args[0] == "roles":
+		return rewrite(args[1], args[2], withRoles)
 	case len(args) == 3 && args[0] == "share":
 		seconds, err := strconv.ParseInt(args[2], 10, 64)
 		if err != nil {
@@ -47,7 +53,8 @@ func run(args []string) error {
 			completions(program(), filepath.Join(args[1], "usr/share")),
 		)
 	}
-	return errors.New("usage: reference configuration FILE | commands FILE | monitoring PAGE FILE | share FOLDER SECONDS")
+	return errors.New("usage: reference configuration FILE | commands FILE | monitoring PAGE FILE | " +
+		"alerts FILE | roles DOCUMENT FILE | share FOLDER SECONDS")
 }
 
 // program returns the keysteward command like main.

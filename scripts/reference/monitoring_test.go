@@ -31,6 +31,13 @@ func TestManualListsEveryItemAndReason(t *testing.T) {
 	require.Contains(t, page, "| `unavailable` | no |")
 }
 
+func TestChartHasTheCodesOfEachAlert(t *testing.T) {
+	t.Parallel()
+	requireCurrent(t, "cluster/deploy/chart/templates/_attention.tpl", func(string) (string, error) {
+		return alertCodes(), nil
+	})
+}
+
 func TestPageWithoutMarkersIsRefused(t *testing.T) {
 	t.Parallel()
 	_, err := withMonitoringTables("# Monitoring\n")

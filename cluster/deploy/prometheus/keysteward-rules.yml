@@ -160,7 +160,7 @@ groups:
             the pool, and `keysteward pools get` its pods.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#shared-keys-lack-clients
           summary: Keys of a shared pool lack working validator clients
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties"})
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties"})
           > 0
         for: 30s
         keep_firing_for: 2m
@@ -215,7 +215,7 @@ groups:
             block.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#blocks-are-lost
           summary: 'Blocks or their fees are lost: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"proposals-failing|payload-lost|client-outdated"})
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"client-outdated|payload-lost|proposals-failing"})
           > 0
         keep_firing_for: 2m
       - alert: KeystewardForkUnprepared
@@ -318,7 +318,7 @@ groups:
           description: '`keysteward status` names it. See "Certificates" in docs/start/kubernetes.md.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#a-certificate-has-expired
           summary: A certificate has not been renewed in time
-        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"certificate-expiring|caller-certificate"})
+        expr: max by (job, code, severity) (keysteward_attention{job!="",code=~"caller-certificate|certificate-expiring"})
           > 0
         for: 10m
         keep_firing_for: 2m
@@ -591,7 +591,7 @@ groups:
             what is wrong and what to do.
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="critical",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         keep_firing_for: 2m
@@ -603,7 +603,7 @@ groups:
             do.'
           runbook_url: https://github.com/keysteward/keysteward/blob/main/docs/runbook.md#by-alert
           summary: 'Keysteward needs attention: {{ $labels.code }}'
-        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"no-leader|member-sealed|member-kek|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-unserved|keys-lack-copies|pod-failed|pod-skips-duties|pool-stopped|proposals-failing|payload-lost|client-outdated|block-missed|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|certificate-expiring|caller-certificate|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
+        expr: max by (job, code, severity) (keysteward_attention{job!="",severity="warning",code!~"block-missed|no-leader|member-kek|member-sealed|restore-unconfirmed|funds-low|deposits-waiting|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|keys-lack-copies|keys-unserved|pod-failed|pod-skips-duties|pool-stopped|client-outdated|payload-lost|proposals-failing|fork-unprepared|fork-unknown|slot-length|attestation-refused|attestation-unconfirmed|signing-paused|quarantine-unproven|member-check|caller-certificate|certificate-expiring|token-expiring|token-expired|token-reviews-fail|sign-in-fails|member-disk|member-slow-disk|member-undialable|member-starved|signature-refused|pod-waiting|kubernetes-cluster|kubernetes-credential"}
           unless on (job, instance) keysteward_attention{job!="",code="no-leader"} > 0)
           > 0
         for: 5m

@@ -30,10 +30,11 @@ spec:
 {{- if .enabled }}
 {{- $own := printf "namespace=%q" $.Release.Namespace }}
 {{- $table := include "keysteward.alerts" $ | fromYamlArray }}
-{{- $named := list }}
+{{- $codesOf := include "keysteward.alertCodes" $ | fromYaml }}
+{{- $named := include "keysteward.codesWithoutAlert" $ | fromYamlArray }}
 {{- $names := list }}
 {{- range $table }}
-{{- $named = concat $named (.attention | default list) (.covers | default list) }}
+{{- $named = concat $named (get $codesOf .alert | default list) }}
 {{- $names = append $names .alert }}
 {{- end }}
 {{- range .disabled }}
@@ -58,9 +59,10 @@ spec:
       rules:
         {{- range $table }}
         {{- if not (has .alert ($settings.disabled | default list)) }}
-        {{- $rule := omit . "attention" "others" "covers" "runbook" }}
-        {{- if .attention }}
-        {{- $items := printf "keysteward_attention{%s,code=~%q}" $own (join "|" .attention) }}
+        {{- $rule := omit . "others" "runbook" }}
+        {{- $codes := get $codesOf .alert }}
+        {{- if and $codes (not .expr) }}
+        {{- $items := printf "keysteward_attention{%s,code=~%q}" $own (join "|" $codes) }}
         {{- $_ := set $rule "expr" (printf "max by (namespace, code, severity) (%s) > 0" $items) }}
         {{- else if .others }}
         {{- /* A node without a leader has an outdated list, and finds the other members unreachable. */}}
@@ -80,10 +82,11 @@ spec:
 {{- /*
 The table of alerts. Each row is a Prometheus rule, with these additions:
 
-  attention  The alert fires for these codes of the attention list, with their severity. The row has no expr.
-  covers     These codes fire no alert by themselves, because the row reports their cause.
-  others     The alert fires for the codes of this severity that no other row names. The row has no expr.
-  runbook    The section of docs/runbook.md.
+  others   The alert fires for the codes of this severity that belong to no other row. The row has no expr.
+  runbook  The section of docs/runbook.md.
+
+_attention.tpl lists the codes of the attention items that belong to each alert. A row without an expr fires for its codes, with
+their severity. If a row has an expr, that reports their cause, and the codes fire no alert by themselves.
 
 scripts/source/manifests also writes cluster/deploy/prometheus/keysteward-rules.yml from it. For that, a list of labels must begin
 with "namespace", or with "namespace, pod".
@@ -102,7 +105,6 @@ with "namespace", or with "namespace, pod".
       description: No other alert can fire. If the nodes run, the scrape token may have expired, or a restore has suspended it.
   - alert: KeystewardNoLeader
     runbook: no-leader
-    covers: [no-leader]
     expr: min by (namespace) (keysteward_attention{ {{- $own }},code="no-leader"}) > 0
     for: 30s
     labels: {severity: critical}
@@ -119,7 +121,6 @@ with "namespace", or with "namespace, pod".
       description: Validators would then miss every duty. The leader cannot reach some members. See `keysteward cluster status`.
   - alert: KeystewardSealed
     runbook: nodes-are-sealed
-    covers: [member-sealed, member-kek]
     expr: keysteward_sealed{ {{- $own -}} } == 1 or keysteward_key_encryption_keys_failing{ {{- $own -}} } > 0
     for: 5m
     labels: {severity: critical}
@@ -128,7 +129,6 @@ with "namespace", or with "namespace, pod".
       description: It can neither sign nor lead, or will not be able to after a restart. See `keysteward seal status`.
   - alert: KeystewardRestoreOpen
     runbook: restore-a-backup
-    covers: [restore-unconfirmed]
     expr: max by (namespace) (keysteward_restore_open{ {{- $own -}} }) == 1
     for: 30s
     labels: {severity: critical}
@@ -136,7 +136,6 @@ with "namespace", or with "namespace, pod".
       summary: Restored backup is not confirmed
       description: Validators that use the remote signer miss every duty, and no keys are assigned. See `keysteward restore status`.
   - alert: KeystewardDepositsWaitForMoney
-    covers: [funds-low]
     expr: max by (namespace) (keysteward_deposits_waiting{ {{- $own }},reason="insufficient-funds"}) == 1
     for: 10m
     labels: {severity: warning}
@@ -144,7 +143,6 @@ with "namespace", or with "namespace, pod".
       summary: Funding account balance is too low
       description: Deposits wait. `keysteward deposits list` shows the missing amount.
   - alert: KeystewardDepositsWait
-    covers: [deposits-waiting]
     expr: max by (namespace, reason) (keysteward_deposits_waiting{ {{- $own }},reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"}) == 1
     for: 1h
     labels: {severity: warning}
@@ -173,32 +171,27 @@ with "namespace", or with "namespace, pod".
       summary: '{{ "Beacon node is {{ $labels.code }}" }}'
       description: No key is retired, and new deposits may wait. Check its execution client.
   - alert: KeystewardBeaconNodeDown
-    attention: [beacon-node]
     for: 2m
     annotations:
       summary: A beacon node cannot be used
       description: "Without one, slashings are not noticed and exits fail. `keysteward status` names it."
   - alert: KeystewardValidatorSlashed
-    attention: [validator-slashed]
     annotations:
       summary: A validator was slashed
       description: "Find and stop the second validator client: it may have more of your keys. `keysteward status` names the key."
   - alert: KeystewardKeyRunsElsewhere
     runbook: a-key-runs-elsewhere
-    attention: [key-runs-elsewhere]
     annotations:
       summary: A validator key signs outside the cluster
       description: "Find and stop the other validator client before the key signs here. `keysteward status` names the key."
   - alert: KeystewardDutiesMissed
     runbook: duties-are-missed
-    attention: [duties-missed, keys-idle]
     for: 30s
     annotations:
       summary: Validators miss their attestations
       description: "Each missed duty costs rewards and a penalty. `keysteward status` names the pod or pool, and the reason if the signer knows it."
   - alert: KeystewardKeysUnserved
     runbook: shared-keys-lack-clients
-    attention: [keys-unserved, keys-lack-copies, pod-failed, pod-skips-duties]
     for: 30s
     annotations:
       summary: Keys of a shared pool lack working validator clients
@@ -230,32 +223,26 @@ with "namespace", or with "namespace, pod".
       description: One of its addresses is no member, and gets the pod's token. The log of its signer-proxy names the clusters.
   - alert: KeystewardPoolStopped
     runbook: duties-are-missed
-    attention: [pool-stopped]
     annotations:
       summary: No key of a pool has attested for an epoch
       description: "Its validators lose stake and miss their blocks. `keysteward status` names the pool."
   - alert: KeystewardProposalsFailing
     runbook: blocks-are-lost
-    attention: [proposals-failing, payload-lost, client-outdated]
-    covers: [block-missed]
     annotations:
       summary: '{{ "Blocks or their fees are lost: {{ $labels.code }}" }}'
       description: "`keysteward status` names the pool or pod, and the reason for each block."
   - alert: KeystewardForkUnprepared
     runbook: prepare-for-a-fork
-    attention: [fork-unprepared]
     annotations:
       summary: Validators are not ready for a fork
       description: "`keysteward status` names the beacon nodes, pods and pools that would lose duties or fees."
   - alert: KeystewardForkUnsupported
     runbook: a-fork-is-not-supported
-    attention: [fork-unknown, slot-length]
     annotations:
       summary: '{{ "This version of Keysteward is not ready for a fork: {{ $labels.code }}" }}'
       description: "Upgrade before the date that `keysteward status` shows, or duties can fail."
   - alert: KeystewardAttestationsUnconfirmed
     runbook: attestations-are-not-confirmed
-    attention: [attestation-refused, attestation-unconfirmed]
     annotations:
       summary: The beacon nodes do not confirm attestations
       description: >-
@@ -263,7 +250,6 @@ with "namespace", or with "namespace, pod".
         keysteward status shows what each beacon node sees.
   - alert: KeystewardSigningPaused
     runbook: signing-is-paused
-    attention: [signing-paused]
     for: 5m
     annotations:
       summary: Signing is paused
@@ -271,7 +257,6 @@ with "namespace", or with "namespace, pod".
   # Excludes unconfirmed imported keys, and keys whose quarantine has a known end.
   - alert: KeystewardKeysRest
     runbook: keys-stay-in-quarantine
-    covers: [quarantine-unproven]
     expr: >-
       max by (namespace, code) (keysteward_keys_resting{ {{- $own -}} }) > 0
       or on (namespace) max by (namespace, code) (keysteward_attention{ {{- $own }},code="quarantine-unproven"}) > 0
@@ -300,7 +285,6 @@ with "namespace", or with "namespace, pod".
         Keys stay assigned meanwhile. See the label code of keysteward_pod_watch_up, /readyz and the log.
   # Non-voting, removed with its old volume, sealed, or lagging.
   - alert: KeystewardNotReady
-    covers: [member-check]
     expr: min by (namespace, pod, check) (keysteward_ready{ {{- $own -}} }) == 0
     for: 15m
     labels: {severity: warning}
@@ -317,14 +301,12 @@ with "namespace", or with "namespace, pod".
       description: See "Certificates" in docs/start/kubernetes.md.
   - alert: KeystewardCertificateNotRenewed
     runbook: a-certificate-has-expired
-    attention: [certificate-expiring, caller-certificate]
     for: 10m
     annotations:
       summary: A certificate has not been renewed in time
       description: '`keysteward status` names it. See "Certificates" in docs/start/kubernetes.md.'
   - alert: KeystewardTokenEnds
     runbook: a-token-expires
-    covers: [token-expiring]
     expr: count by (namespace) (max by (namespace, id) (keysteward_token_expiry_timestamp_seconds{ {{- $own -}} })) > 0
     for: 5m
     labels: {severity: warning}
@@ -333,7 +315,6 @@ with "namespace", or with "namespace, pod".
       description: "`keysteward status` names them. Extend them with `keysteward tokens extend`, or revoke them."
   - alert: KeystewardTokenExpired
     runbook: a-token-expires
-    attention: [token-expired]
     annotations:
       summary: Validators miss their duties because their access tokens have expired
       description: "`keysteward status` names the tokens. Extend them with `keysteward tokens extend`."
@@ -359,13 +340,11 @@ with "namespace", or with "namespace, pod".
       description: Its log names the files. See "When something hangs" in docs/operate/operations.md.
   - alert: KeystewardTokenReviewsFail
     runbook: kubernetes-does-not-review-tokens
-    attention: [token-reviews-fail]
     annotations:
       summary: Kubernetes does not review the tokens of pods
       description: "Pods sign only until their tokens expire. `keysteward status` names the members, the reason and the time."
   - alert: KeystewardSignInFails
     runbook: people-cannot-sign-in
-    attention: [sign-in-fails]
     for: 2m
     annotations:
       summary: People cannot sign in with the identity provider
@@ -384,7 +363,6 @@ with "namespace", or with "namespace, pod".
   # Works without the kubelet's metrics.
   - alert: KeystewardDiskTooLow
     runbook: a-disk-is-full
-    covers: [member-disk]
     expr: max by (namespace, pod) (keysteward_disk_low{ {{- $own -}} }) == 1
     for: 2m
     labels: {severity: critical}
@@ -401,21 +379,18 @@ with "namespace", or with "namespace, pod".
       description: The node neither signs nor helps to commit. Signing stops unless a majority is healthy. Check its volume.
   - alert: KeystewardDiskSlow
     runbook: a-disk-is-slow
-    attention: [member-slow-disk]
     for: 5m
     annotations:
       summary: A member has a slow disk
       description: "Signatures and elections that need it are late. `keysteward status` names the member."
   - alert: KeystewardMemberUndialable
     runbook: a-member-cannot-be-dialed
-    attention: [member-undialable]
     for: 1m
     annotations:
       summary: A member runs, but others cannot connect to it
       description: "Check the firewalls and network policies for the Raft port. `keysteward status` names both sides."
   - alert: KeystewardProcessorStarved
     runbook: nodes-lack-processor-time
-    covers: [member-starved]
     expr: max by (namespace, pod) (rate(keysteward_processor_wait_seconds_total{ {{- $own -}} }[5m])) > 0.25
     for: 5m
     labels: {severity: warning}
@@ -465,7 +440,6 @@ with "namespace", or with "namespace, pod".
       summary: '{{ "{{ $labels.method }} {{ $labels.route }} fails" }}'
       description: See the "request failed" lines in the log.
   - alert: KeystewardTwoValidators
-    attention: [signature-refused]
     annotations:
       summary: A validator client asks for slashable signatures, or for keys of another pod
       description: "The remote signer refuses it, but a copy of its keys elsewhere would be slashed. `keysteward status` names the pod."
@@ -480,7 +454,6 @@ with "namespace", or with "namespace, pod".
       summary: The remote signer takes longer than a second
       description: Validators can miss duties. See keysteward_commit_duration_seconds and the processors' load.
   - alert: KeystewardPodsWait
-    covers: [pod-waiting]
     expr: max by (namespace) (keysteward_oldest_request_age_seconds{ {{- $own -}} }) > {{ .podsWaitSeconds }}
     for: 5m
     labels: {severity: warning}
@@ -488,7 +461,6 @@ with "namespace", or with "namespace, pod".
       summary: A pod waits too long for keys
       description: "`keysteward deposits list` shows why deposits wait, /assignments which pods wait."
   - alert: KeystewardKubernetesClusterUnusable
-    covers: [kubernetes-cluster]
     expr: max by (namespace, provider, cluster) (keysteward_kubernetes_cluster_state{ {{- $own }},state!="ready"}) == 1
     for: 5m
     labels: {severity: warning}
@@ -496,7 +468,6 @@ with "namespace", or with "namespace, pod".
       summary: '{{ "The Kubernetes cluster {{ $labels.provider }}/{{ $labels.cluster }} is not usable" }}'
       description: Its logical clouds are not updated. `keysteward clouds clusters check` shows why.
   - alert: KeystewardKubernetesCredentialEnds
-    covers: [kubernetes-credential]
     expr: min by (namespace, provider, cluster) (keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds{ {{- $own -}} }) - time() < 14 * 86400
     for: 10m
     labels: {severity: warning}

@@ -1,0 +1,38 @@
+{{- /* Written by make generate from api/attention: change it there. monitoring.yaml uses these lists. */}}
+{{- define "keysteward.alertCodes" }}
+KeystewardAttestationsUnconfirmed: [attestation-refused, attestation-unconfirmed]
+KeystewardBeaconNodeDown: [beacon-node]
+KeystewardCertificateNotRenewed: [caller-certificate, certificate-expiring]
+KeystewardDepositsWait: [deposits-waiting]
+KeystewardDepositsWaitForMoney: [funds-low]
+KeystewardDiskSlow: [member-slow-disk]
+KeystewardDiskTooLow: [member-disk]
+KeystewardDutiesMissed: [duties-missed, keys-idle]
+KeystewardForkUnprepared: [fork-unprepared]
+KeystewardForkUnsupported: [fork-unknown, slot-length]
+KeystewardKeyRunsElsewhere: [key-runs-elsewhere]
+KeystewardKeysRest: [quarantine-unproven]
+KeystewardKeysUnserved: [keys-lack-copies, keys-unserved, pod-failed, pod-skips-duties]
+KeystewardKubernetesClusterUnusable: [kubernetes-cluster]
+KeystewardKubernetesCredentialEnds: [kubernetes-credential]
+KeystewardMemberUndialable: [member-undialable]
+KeystewardNoLeader: [no-leader]
+KeystewardNotReady: [member-check]
+KeystewardPodsWait: [pod-waiting]
+KeystewardPoolStopped: [pool-stopped]
+KeystewardProcessorStarved: [member-starved]
+KeystewardProposalsFailing: [client-outdated, payload-lost, proposals-failing]
+KeystewardRestoreOpen: [restore-unconfirmed]
+KeystewardSealed: [member-kek, member-sealed]
+KeystewardSignInFails: [sign-in-fails]
+KeystewardSigningPaused: [signing-paused]
+KeystewardTokenEnds: [token-expiring]
+KeystewardTokenExpired: [token-expired]
+KeystewardTokenReviewsFail: [token-reviews-fail]
+KeystewardTwoValidators: [signature-refused]
+KeystewardValidatorSlashed: [validator-slashed]
+{{- end }}
+
+{{- define "keysteward.codesWithoutAlert" }}
+[block-missed]
+{{- end }}
