@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -155,4 +156,116 @@ func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
 		return fmt.Errorf("set the cluster's seed: %w", err)
 	}
 	return nil
+}
+
+// ClusterOfAll is like [Client.ClusterOfLeader], but adds how far each member has indexed the deposit contract's logs. Only
+// the member itself knows its progress, so the progress of an unreachable member stays empty. If the result of ClusterOfLeader
+// shows no deposit index at all, no other member is asked.
+func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
+	cluster, err := c.ClusterOfLeader(ctx)
+	if err != nil || !slices.ContainsFunc(cluster.Nodes, hasDepositIndex) {
+		return cluster, err
+	}
+	var wait sync.WaitGroup
+	for i, node := range cluster.Nodes {
+		if !hasDepositIndex(node) {
+			wait.Go(func() { cluster.Nodes[i].DepositEvents = c.depositIndexOf(ctx, cluster.ClusterID, node) })
+		}
+	}
+	wait.Wait()
+	return cluster, nil
+}
+
+func hasDepositIndex(n wire.Node) bool { return n.DepositEvents != wire.DepositEvents{} }
+
+// depositIndexOf asks a member for the progress of its deposit index. It returns the zero value if the member is unreachable.
+func (c *Client) depositIndexOf(ctx context.Context, clusterID string, node wire.Node) (none wire.DepositEvents) {
+	r, ok := c.askMember(ctx, node, pathCluster)
+	if !ok || r.status != http.StatusOK {
+		return none
+	}
+	own, err := decode[wire.Cluster](r)
+	if err != nil || own.ClusterID != clusterID {
+		return none
+	}
+	for _, n := range own.Nodes {
+		if n.ID == node.ID {
+			return n.DepositEvents
+		}
+	}
+	return none
+}
+
+// ReadinessOfAll returns the readiness of the members that answer, by their IDs.
+func (c *Client) ReadinessOfAll(ctx context.Context, cluster wire.Cluster) map[string]wire.Readiness {
+	all := make(map[string]wire.Readiness)
+	var mu sync.Mutex
+	var wait sync.WaitGroup
+	for _, node := range cluster.Nodes {
+		wait.Go(func() {
+			r, ok := c.askMember(ctx, node, pathReady)
+			if !ok {
+				return
+			}
+			if own, err := decode[wire.Readiness](r); err == nil && own.Node == node.ID {
+				mu.Lock()
+				defer mu.Unlock()
+				all[node.ID] = own
+			}
+		})
+	}
+	wait.Wait()
+	return all
+}
+
+// askMember sends one GET request to a member, and reports whether it answered.
+func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ reply, ok bool) {
+	target, err := parseServer(node.API)
+	if err != nil {
+		return reply{}, false
+	}
+	// Credentials go to members only, and never from https to http.
+	target = c.member(origin(target))
+	usesTLS := slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS })
+	if target == nil || (usesTLS && target.Scheme != schemeHTTPS) {
+		return reply{}, false
+	}
+	limited, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	q := call{method: http.MethodGet, path: path}
+	r, err := c.send(limited, requestURL(target, q), q)
+	return r, err == nil
+}
+
+// Overview returns the cluster's statistics and the items that need attention. A node that knows no leader may be
+// disconnected, so its answer is used only if no other server knows a leader.
+func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
+	q := call{method: http.MethodGet, path: "/v1/overview"}
+	overview, err := doAs[wire.Overview](ctx, c, q)
+	if err != nil {
+		return overview, fmt.Errorf("overview: %w", err)
+	}
+	if overview.Cluster.Leader != "" {
+		return overview, nil
+	}
+	for _, server := range c.candidates() {
+		r, ok := c.askMember(ctx, wire.Node{API: server.String()}, q.path)
+		if !ok || r.status != http.StatusOK {
+			continue
+		}
+		if other, err := decode[wire.Overview](r); err == nil && other.Cluster.Leader != "" {
+			c.setLeader(server)
+			return other, nil
+		}
+	}
+	return overview, nil
+}
+
+// Session returns the name and role that the cluster gives the client's credentials.
+func (c *Client) Session(ctx context.Context) (wire.Session, error) {
+	session, err := doAs[wire.Session](ctx, c, call{method: http.MethodGet, path: "/v1/session"})
+	if err != nil {
+		return session, fmt.Errorf("check credentials: %w", err)
+	}
+	return session, nil
 }

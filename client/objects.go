@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -157,4 +158,18 @@ func (o Objects[T]) one(ctx context.Context, name, doing string, q call) (T, err
 		return none, fmt.Errorf("%s%s %s: %w", doing, o.what, name, err)
 	}
 	return object, nil
+}
+
+// dryRunTime is the longest time that a server waits for Kubernetes clusters during a dry run.
+const dryRunTime = 5 * time.Second
+
+// DryRunClouds returns what the servers would refuse of changes to logical clouds. It changes nothing. Servers up to version
+// 0.7.0 return a Problem of type not-found.
+func (c *Client) DryRunClouds(ctx context.Context, changes wire.DryRun) (wire.DryRunResult, error) {
+	q := call{method: http.MethodPost, path: "/v2/dry-run", json: changes, wait: dryRunTime, limit: maxList}
+	result, err := doAs[wire.DryRunResult](ctx, c, q)
+	if err != nil {
+		return result, fmt.Errorf("check logical clouds: %w", err)
+	}
+	return result, nil
 }

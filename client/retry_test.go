@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,7 +18,9 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/porttest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func ask(pod string, keys int64) wire.AllocationRequest {
@@ -324,4 +327,146 @@ func TestDialErrors(t *testing.T) {
 		require.ErrorIs(t, err, op.Err)
 		require.True(t, neverSent(err))
 	}
+}
+
+// expiring is a context whose timeout ends when the test closes the channel.
+type expiring struct {
+	context.Context //nolint:containedctx // It is a context.
+
+	done chan struct{}
+}
+
+func newExpiring() expiring { return expiring{context.Background(), make(chan struct{})} }
+
+func (e expiring) Done() <-chan struct{} { return e.done }
+
+func (e expiring) Err() error {
+	select {
+	case <-e.done:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
+func TestTimeoutWhileConnectingKeepsTheEarlierReason(t *testing.T) {
+	t.Parallel()
+	for name, q := range map[string]call{
+		"read":     {method: http.MethodGet},
+		"write":    {method: http.MethodPost},
+		"download": {method: http.MethodGet, stream: &stream{}},
+		"restore":  {method: http.MethodPut, stream: &stream{}, once: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := clienttest.Start(t, 1)
+			c, _ := connect(t, cluster)
+			ctx := newExpiring()
+			var dials atomic.Int32
+			dial := func(context.Context, string, string) (net.Conn, error) {
+				if dials.Add(1) == 2 {
+					close(ctx.done)
+					<-t.Context().Done()
+				}
+				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}
+			c.transport = &http.Transport{DialContext: dial}
+			_, err := c.do(ctx, q)
+			require.EqualError(t, err, "no server could answer in time: "+cluster.URLs()[0]+": connection refused: context deadline exceeded")
+			require.ErrorIs(t, err, ErrUnavailable)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+		})
+	}
+}
+
+func TestTimeoutAfterConnectingKeepsOnlyARecentAnswer(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		q       call
+		waited  time.Duration
+		kept    bool
+		unknown bool
+	}{
+		"read":          {q: call{method: http.MethodGet}, kept: true},
+		"write":         {q: call{method: http.MethodPost}, kept: true, unknown: true},
+		"restore":       {q: call{method: http.MethodPut, once: true}, unknown: true},
+		"silent server": {q: call{method: http.MethodGet}, waited: silentAfter},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := clienttest.Start(t, 1)
+			c, clock := connect(t, cluster)
+			ctx := newExpiring()
+			first := failing(1, http.StatusServiceUnavailable, TypeNoLeader, "")
+			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+				if !first(node, w, r) {
+					_ = clock.Sleep(r.Context(), test.waited)
+					close(ctx.done)
+					<-r.Context().Done()
+				}
+				return true
+			}
+			_, err := c.do(ctx, test.q)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, test.kept, IsType(err, TypeNoLeader), "%v", err)
+			require.Equal(t, test.unknown, errors.Is(err, ErrOutcomeUnknown), "%v", err)
+		})
+	}
+}
+
+// slowServer takes a second for each byte of an answer, or refuses connections.
+type slowServer struct {
+	answer string
+	down   bool
+}
+
+func (*slowServer) CloseIdleConnections() {}
+
+func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.down {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	body, w := io.Pipe()
+	go func() {
+		for _, b := range []byte(s.answer) {
+			if sleep.For(r.Context(), time.Second) == nil {
+				_, _ = w.Write([]byte{b})
+			}
+		}
+		w.CloseWithError(r.Context().Err())
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Body: body}, nil
+}
+
+func TestWaitTimeoutLimitsWaitingOnly(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		const limit = 30 * time.Second
+		c, err := New(Config{Servers: []string{"https://a.invalid"}, RetryFor: -1, WaitTimeout: limit})
+		require.NoError(t, err)
+		server := &slowServer{answer: "{}"}
+		c.transport = server
+		request := call{method: http.MethodGet}
+		for range 100 {
+			_, err = c.do(t.Context(), request)
+			require.NoError(t, err)
+		}
+		download := call{method: http.MethodGet, stream: &stream{}}
+		server.answer = strings.Repeat("a", 100)
+		_, err = c.do(t.Context(), download)
+		require.NoError(t, err)
+
+		server.down = true
+		for _, q := range []call{request, download} {
+			began := time.Now()
+			_, err = c.do(t.Context(), q)
+			require.ErrorIs(t, err, ErrUnavailable)
+			require.LessOrEqual(t, time.Since(began), limit)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		_, err = c.do(ctx, call{method: http.MethodGet, retryForever: true})
+		require.ErrorIs(t, stillPending(ctx, &wire.PendingAllocation{}, err), syscall.ECONNREFUSED, "a wait ends with its real cause")
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -164,4 +165,21 @@ func prepare(a *kit.App, cmd *cobra.Command) error {
 		kit.CheckOutput(cmd)
 	}
 	return kit.KeepKubeContext(cmd)
+}
+
+var verbAliases = map[string][]string{
+	"list": {"ls"}, "show": {"get", "describe"}, "get": {"show", "describe"}, "delete": {"rm"}, "remove": {"rm"},
+}
+
+// addAliases lets a subcommand also be called by the common synonyms of its verb, such as ls for list.
+func addAliases(cmd *cobra.Command) {
+	// "kubeconfig get" has no aliases, because nobody expects "show" or "describe" to print a private key.
+	if !cmd.Parent().HasParent() || cmd.Parent().Name() == "kubeconfig" {
+		return
+	}
+	for _, alias := range verbAliases[cmd.Name()] {
+		if !slices.ContainsFunc(cmd.Parent().Commands(), func(c *cobra.Command) bool { return c.Name() == alias || c.HasAlias(alias) }) {
+			cmd.Aliases = append(cmd.Aliases, alias)
+		}
+	}
 }

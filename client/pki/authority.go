@@ -11,6 +11,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"math/big"
 	"net"
 	"time"
@@ -176,3 +178,20 @@ func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, by crypto.S
 func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Raw})
 }
+
+// Key is a PKCS #8 private key in PEM. It prints as "[redacted]".
+type Key []byte
+
+const redaction = "[redacted]"
+
+// String returns "[redacted]".
+func (Key) String() string { return redaction }
+
+// Format writes "[redacted]" whatever the verb.
+func (Key) Format(state fmt.State, _ rune) { _, _ = io.WriteString(state, redaction) }
+
+// LogValue returns "[redacted]" to log/slog.
+func (Key) LogValue() slog.Value { return slog.StringValue(redaction) }
+
+// MarshalText returns "[redacted]" to text encoders, JSON among them.
+func (Key) MarshalText() ([]byte, error) { return []byte(redaction), nil }

@@ -1,17 +1,23 @@
 package admin
 
 import (
+	"bufio"
+	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/atomicfile"
@@ -223,4 +229,201 @@ func originText(size int64, cluster string, index uint64, made time.Time) string
 
 func keyCountsText(n backup.Counts) string {
 	return fmt.Sprintf("%s (%d held), %s", format.Plural(n.Keys, "key"), n.Held, format.Plural(n.Deposits, "deposit"))
+}
+
+// openBackup opens a file, or standard input for "-".
+func openBackup(cmd *cobra.Command, name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(cmd.InOrStdin()), nil
+	}
+	return os.Open(name)
+}
+
+// BackupState is the JSON output of backup show and verify.
+type BackupState struct {
+	backup.Manifest
+
+	KeyEncryptionKeys []string `json:"keyEncryptionKeys,omitempty"`
+	// Whole, Bytes and SHA256 are set by verify only.
+	Whole  bool   `json:"whole,omitempty"`
+	Bytes  int64  `json:"bytes,omitempty"`
+	SHA256 string `json:"sha256,omitempty"`
+}
+
+func backupVerifyCommand() *cobra.Command {
+	o := &kit.Output{}
+	cmd := &cobra.Command{
+		Use: "verify FILE", Short: "Check a backup file offline", Args: kit.OneArgument("file"),
+		Long: `Check the format and hashes of a backup file (-: standard input) offline. No server and
+no key are needed. This finds damage, but not forgery: an attacker can recompute the
+hashes. A server checks authenticity with its key-encryption key during a restore.
+
+Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer format.`,
+		Example: "  keysteward backup verify monday.backup",
+		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
+			in, err := openBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			defer func() { _ = in.Close() }()
+			m, trailer, err := backup.Verify(bufio.NewReaderSize(in, 1<<20), nil)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			state := BackupState{
+				Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256),
+			}
+			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) {
+				backupTable(g, state)
+				g.Note("The file is complete and undamaged. A server checks its authenticity during a restore.")
+			})
+		}),
+	}
+	o.AddTo(cmd)
+	return cmd
+}
+
+func backupShowCommand() *cobra.Command {
+	o := &kit.Output{}
+	cmd := &cobra.Command{
+		Use: "show FILE", Short: "Show a backup's manifest without checking it", Args: kit.OneArgument("file"),
+		Example: "  keysteward backup show monday.backup",
+		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
+			in, err := openBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			defer func() { _ = in.Close() }()
+			h, err := backup.ReadHeader(bufio.NewReader(in))
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			state := BackupState{Manifest: h.Manifest, KeyEncryptionKeys: h.KeyIDs()}
+			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) { backupTable(g, state) })
+		}),
+	}
+	o.AddTo(cmd)
+	return cmd
+}
+
+func backupTable(g *kit.Grid, s BackupState) {
+	g.Row("CLUSTER", s.ClusterID)
+	g.Row("MADE AT", s.MadeAt.UTC().Format(time.RFC3339))
+	g.Row("BY", strings.TrimSpace(s.Node+" "+s.Program))
+	g.Row("INDEX", s.Index)
+	g.Row("FORMAT", fmt.Sprintf("stream %d, feature level %d", s.SnapshotFormat, s.FeatureLevel))
+	g.Row("NEEDS KEK", strings.Join(s.KeyEncryptionKeys, " or "))
+	c := s.Counts
+	g.Row("KEYS", fmt.Sprintf("%d, held %d", c.Keys, c.Held))
+	g.Row("ALLOCATIONS", c.Allocations)
+	g.Row("DEPOSITS", c.Deposits)
+	g.Row("CLOUDS", c.Clouds)
+	g.Row("TOKENS", c.Tokens)
+	if s.Whole {
+		g.Row("STREAM", fmt.Sprintf("%d bytes, SHA-256 %s", s.Bytes, s.SHA256))
+	}
+}
+
+func backupStatusCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	files := false
+	cmd := l.Command(a, "status", "Show scheduled backups", kit.NoArguments,
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			read := c.Backups
+			if files {
+				read = c.BackupsWithFiles
+			}
+			b, err := read(ctx)
+			if err != nil {
+				return err
+			}
+			if err := l.Print(cmd.OutOrStdout(), b, func(g *kit.Grid) { scheduleTable(g, b) }); err != nil || b.FilesError == "" {
+				return err
+			}
+			return errors.New(b.FilesError)
+		})
+	cmd.Flags().BoolVar(&files, "files", false, "list the backups with the key-encryption keys that they need")
+	return cmd
+}
+
+func scheduleTable(g *kit.Grid, b wire.Backups) {
+	if !b.Scheduled {
+		g.Note("no scheduled backups: set --backup-every on the servers (leader: %s)", b.Node)
+		return
+	}
+	keep := "all"
+	if b.Keep > 0 {
+		keep = strconv.FormatInt(b.Keep, 10)
+	}
+	g.Row("TO", b.To)
+	g.Row("BY", b.Node)
+	g.Row("EVERY", time.Duration(b.EverySeconds)*time.Second)
+	g.Row("KEPT", keep)
+	if b.Last.Name == "" {
+		g.Row("LAST", "none")
+	} else {
+		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), sizeText(b.Last.Bytes)))
+	}
+	if !b.Next.IsZero() {
+		g.Row("NEXT", b.Next.UTC().Format(time.RFC3339))
+	}
+	if b.Failures > 0 {
+		g.Row("FAILED", fmt.Sprintf("%s in a row, %s: %s", format.Plural(b.Failures, "time"), b.Reason.Code, b.Reason.Detail))
+	}
+	if b.Files != nil {
+		g.Note("")
+		g.Header("FILE", "NEEDS KEK")
+		for _, f := range *b.Files {
+			g.Row(f.Name, backupKeys(f))
+		}
+	}
+}
+
+func backupKeys(f wire.BackupFile) string {
+	return cmp.Or(strings.Join(f.Keys, " or "), "unknown: "+cmp.Or(f.Error, "unsupported keyring"))
+}
+
+func backupListCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	cmd := l.List(a, "list [BACKUP]", "List the backups in the servers' bucket or folder", kit.OptionalArgument("backup"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			files, err := storedBackups(ctx, c)
+			if err != nil {
+				return err
+			}
+			files, err = kit.Named(files, args, "backup", func(f wire.BackupFile) []string { return []string{f.Name} })
+			if err != nil {
+				return err
+			}
+			return l.Print(cmd.OutOrStdout(), files, func(g *kit.Grid) { storedTable(g, files) })
+		})
+	cmd.Long = `List the backups in the servers' bucket or folder (--backup-to), the newest first. The
+list includes what other clusters wrote there, such as a cluster that was lost.
+keysteward restore --stored NAME restores one of them.`
+	return cmd
+}
+
+func storedBackups(ctx context.Context, c *client.Client) ([]wire.BackupFile, error) {
+	b, err := c.StoredBackups(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case !b.Scheduled:
+		return nil, fmt.Errorf("the leader %s has no bucket or folder with backups: start the servers with --backup-to and --backup-every",
+			b.Node)
+	case b.Files == nil:
+		return nil, errors.New(b.FilesError)
+	}
+	return *b.Files, nil
+}
+
+func storedTable(g *kit.Grid, files []wire.BackupFile) {
+	if len(files) == 0 {
+		g.Note("no backups: keysteward backup status shows where the leader looks for them")
+		return
+	}
+	g.Header("NAME", "SIZE", "KEYS", "CLOUDS", "NEEDS KEK")
+	for _, f := range files {
+		g.Row(f.Name, sizeText(f.Bytes), f.ValidatorKeys, f.Clouds, backupKeys(f))
+	}
 }

@@ -1,20 +1,30 @@
 package admin
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/url"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
 	"github.com/keysteward/keysteward/client/contexts"
+	"github.com/keysteward/keysteward/client/internal/kubeaccess"
+	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/textfile"
 )
 
 type loginFlags struct {
@@ -198,4 +208,221 @@ func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err err
 		file.Current = name
 		return nil
 	})
+}
+
+// kubernetesFlags are the flags of "login --kubernetes". They cannot be set by environment variables, because
+// KEYSTEWARD_KUBERNETES and KEYSTEWARD_NAMESPACE have other meanings in other commands.
+var kubernetesFlags = []string{"kubernetes", "namespace", "release", "kubeconfig", kit.FlagKubeContext}
+
+func (f *loginFlags) addKubernetesFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVar(&f.kubernetes, "kubernetes", false, "reach the members through the Kubernetes API, as the chart's first administrator")
+	flags.StringVarP(&f.release.Namespace, "namespace", "n", "keysteward", "namespace of Keysteward's chart")
+	flags.StringVar(&f.release.Release, "release", "keysteward", "name of the chart's StatefulSet")
+	flags.StringVar(&f.release.Kubeconfig, "kubeconfig", "", "kubeconfig file (default: $KUBECONFIG, or ~/.kube/config)")
+	flags.StringVar(&f.release.Context, kit.FlagKubeContext, "", "context of the kubeconfig (default: the current one)")
+	for _, flag := range kubernetesFlags {
+		kit.WithoutVariable(cmd, flag)
+	}
+}
+
+func (f *loginFlags) checkKubernetesFlags(cmd *cobra.Command) error {
+	if f.kubernetes && kit.OnCommandLine(cmd, "server") {
+		return kit.Usagef("give either --kubernetes or --server")
+	}
+	for _, flag := range kubernetesFlags[1:] {
+		if !f.kubernetes && cmd.Flags().Changed(flag) {
+			return kit.Usagef("--%s needs --kubernetes", flag)
+		}
+	}
+	return nil
+}
+
+// kubernetesTarget finds the servers through the Kubernetes API, sets f.Servers, and returns the name under which login
+// saves them. It also records the kubeconfig's context, so that later commands reach the same cluster after kubectl has
+// switched contexts.
+func (f *loginFlags) kubernetesTarget(cmd *cobra.Command, a *kit.App, file *contexts.File, name string) (_ string, err error) {
+	name = cmp.Or(name, f.release.Release)
+	if err := contexts.CheckName(name); err != nil {
+		return "", kit.UsageError(err)
+	}
+	// Ignore credential files that come from environment variables. They belong to the servers in KEYSTEWARD_SERVER, which
+	// may be a different cluster.
+	for flag, value := range f.Files() {
+		if !kit.OnCommandLine(cmd, flag) {
+			*value = ""
+		}
+	}
+	variable, _ := a.LookupEnv("KUBECONFIG")
+	f.release.Kubeconfig, f.release.Context, err = kubefile.Locate(kubefile.Paths(cmp.Or(f.release.Kubeconfig, variable)), f.release.Context)
+	if err != nil {
+		return "", err
+	}
+	if old, found := file.Get(name); found && old.Kubernetes != f.release && !f.force {
+		return "", fmt.Errorf("context %s is another cluster: choose another name, or replace it with --force", name)
+	}
+	release, err := kubeaccess.Open(f.release)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	f.Servers, err = release.Servers(ctx)
+	f.Saved = contexts.Context{Kubernetes: f.release}
+	return name, err
+}
+
+var cloudPath = regexp.MustCompile(`^[\w.-]+/[\w.-]+$`)
+
+func (f *loginFlags) checkSSO(cmd *cobra.Command) error {
+	for _, flag := range []string{"kubernetes", "token-file", "client-cert", "client-key"} {
+		if f.sso && cmd.Flags().Changed(flag) {
+			return kit.Usagef("--sso excludes --%s and its variable %s", flag, kit.EnvName(flag))
+		}
+	}
+	if f.preferredCloud != "" && !cloudPath.MatchString(f.preferredCloud) {
+		return kit.Usagef("--prefer-cloud %s: expected PROJECT/CLOUD", textfile.Quote(f.preferredCloud))
+	}
+	return nil
+}
+
+func (f *loginFlags) wantsSSO(cmd *cobra.Command) bool {
+	asBefore := f.Saved.SSO && !f.HasCredentials() && !cmd.Flags().Changed("sso")
+	return f.sso || asBefore
+}
+
+// signIn gets the session that login will store.
+func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
+	old := f.Saved
+	hasOtherCredentials := !old.SSO && old.TokenFile+old.ClientCert != ""
+	switch {
+	case old.Kubernetes.IsSet():
+		return kit.Usagef("context %s reaches its servers through Kubernetes, which a browser cannot: give --server", old.Name)
+	case hasOtherCredentials && !f.force:
+		// The stored token may be an admin's only copy.
+		return fmt.Errorf("context %s has other credentials: choose another name, as in keysteward login me --sso --server %s, "+
+			"or replace them with --force", old.Name, strings.Join(f.Servers, ","))
+	}
+	f.sso = true
+	if cmd.Flags().Changed("prefer-cloud") {
+		f.Saved.PreferredCloud = f.preferredCloud
+	}
+	f.Token, err = f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection)
+	if errors.Is(err, sso.ErrNoAnswer) {
+		return fmt.Errorf("%w: see whether the browser shows a reason, and repeat the command", err)
+	}
+	return err
+}
+
+func printOwnClouds(ctx context.Context, cmd *cobra.Command, c *client.Client) {
+	own, err := c.OwnClouds(ctx)
+	if err == nil {
+		sso.WarnOfOmittedGroups(cmd, own)
+		err = sso.RequireClouds(own)
+	}
+	if err != nil {
+		kit.Warn(cmd, err.Error())
+		return
+	}
+	names := slices.Compact(kit.Each(own.Clouds, func(c wire.OwnCloud) string { return c.Project + "/" + c.Cloud }))
+	fmt.Fprintf(cmd.OutOrStdout(), "your clouds: %s\nto use them with kubectl: keysteward kubeconfig get --merge\n",
+		kit.OneLine(strings.Join(names, ", ")))
+}
+
+// maxTokenInput limits a token on standard input, in bytes. Token files have the same limit.
+const maxTokenInput = 64 << 10
+
+// readToken reads the token that login will store. It reads no token if the credentials are in files, because later commands
+// can read those files themselves.
+func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
+	if info, missing := os.Stat(f.TokenFile); missing == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
+		f.Token, err = client.ReadToken(f.TokenFile)
+		f.TokenFile = ""
+		kit.Annotate(cmd, kit.CredentialsFrom, "the input")
+		return err
+	}
+	if err := f.Resolve(cmd, a); err != nil || f.HasCredentials() {
+		return err
+	}
+	kit.Annotate(cmd, kit.CredentialsFrom, "the input")
+	var line string
+	if in, ok := cmd.InOrStdin().(*os.File); ok && kit.IsTerminal(in) {
+		line, err = askHidden(cmd.Context(), in, cmd.ErrOrStderr(), kit.OneLine("Access token for "+f.Servers[0]+": "))
+	} else {
+		line, err = kit.ReadLine(cmd.Context(), bufio.NewReader(textfile.NewReader(io.LimitReader(cmd.InOrStdin(), maxTokenInput))))
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read token: %w", err)
+	}
+	f.Token = client.Token(strings.TrimSpace(line))
+	if f.Token == "" {
+		return kit.Usagef("no token given: enter one, or use --token-file or --client-cert")
+	}
+	return nil
+}
+
+// askHidden reads a line without showing it. Ctrl-C returns io.EOF.
+func askHidden(ctx context.Context, in *os.File, out io.Writer, prompt string) (string, error) {
+	state, err := term.MakeRaw(int(in.Fd()))
+	if err != nil {
+		return "", err
+	}
+	restore := func() { _ = term.Restore(int(in.Fd()), state) }
+	defer restore()
+	// The terminal is restored as soon as the first signal arrives, because a second signal ends the process without cleanup.
+	defer context.AfterFunc(ctx, restore)()
+	line, err := term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{in, out}, "").ReadPassword(prompt)
+	if err != nil {
+		fmt.Fprint(out, "\r\n")
+	}
+	return line, cmp.Or(ctx.Err(), err)
+}
+
+func LogoutCommand(a *kit.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "logout [CONTEXT]",
+		Short: "Remove the credentials from a context",
+		Long: `Remove the credentials from CONTEXT, or from the current context, and delete the token that
+login stored. Your own token and certificate files stay. So do the servers, for the next
+keysteward login. A context of login --kubernetes is deleted, because it needs no credentials.
+After login --sso, the session and the tokens that kubectl got with it are deleted.
+
+The command needs no server and revokes nothing: see keysteward tokens revoke.`,
+		Args: kit.OptionalArgument("context"),
+		RunE: func(cmd *cobra.Command, args []string) error { return logout(cmd, a, args) },
+	}
+}
+
+func logout(cmd *cobra.Command, a *kit.App, args []string) error {
+	var before contexts.Context
+	err := contexts.Update(cmd.Context(), contexts.Path(a.LookupEnv), func(file *contexts.File) (err error) {
+		selected, _ := a.LookupEnv(kit.EnvName(kit.FlagContext))
+		name := cmp.Or(selected, file.Current)
+		if len(args) > 0 {
+			name = args[0]
+		} else if name == "" {
+			return errors.New("no current context: name one of keysteward context list")
+		}
+		before, err = kit.FindContext(file, name)
+		if err == nil {
+			file.RemoveCredentials(name)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	sentence := "logged out of context %s; its credentials are not revoked\n"
+	if before.Kubernetes.IsSet() {
+		sentence = "logged out, and context %s deleted; your access to Kubernetes is not revoked\n"
+	} else if before.TokenFile == "" && before.ClientCert == "" {
+		sentence = "nothing to do: context %s has no credentials\n"
+	}
+	kit.SetResult(cmd, kit.Fields{"context": before.Name})
+	fmt.Fprintf(cmd.OutOrStdout(), sentence, before.Name)
+	warnOfVariables(a, cmd)
+	return nil
 }

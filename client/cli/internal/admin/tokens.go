@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -332,4 +334,223 @@ func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	}
 	f.Done(cmd, kit.Fields{"revoked": ids[0]}, "token %s revoked", ids[0])
 	return nil
+}
+
+var tokenID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
+// tokenIDs resolves IDs and names of access tokens to IDs. What has the form of an ID is never taken as a name, so that
+// repeating a revocation cannot hit a token that is named after the revoked one.
+func tokenIDs(ctx context.Context, c *client.Client, cloud cloudName, args []string) ([]string, error) {
+	if err := rejectSecrets(args); err != nil {
+		return nil, err
+	}
+	list := sync.OnceValues(func() ([]wire.Token, error) { return cloud.tokens(ctx, c) })
+	ids := slices.Clone(args)
+	for i, arg := range args {
+		if tokenID.MatchString(arg) {
+			continue
+		}
+		tokens, err := list()
+		if err != nil {
+			return nil, err
+		}
+		ids[i], err = idOfName(tokens, arg)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+func idOfName(tokens []wire.Token, name string) (string, error) {
+	var ids []string
+	for _, t := range tokens {
+		if t.Name == name {
+			ids = append(ids, t.ID)
+		}
+	}
+	switch len(ids) {
+	case 0:
+		return "", fmt.Errorf("no token has the ID or name %.80q: see keysteward tokens list", name)
+	case 1:
+		return ids[0], nil
+	}
+	return "", fmt.Errorf("%d tokens have the name %s: give one of their IDs, %s", len(ids), name, strings.Join(ids, ", "))
+}
+
+// rejectSecrets returns an error if a token was given in place of its ID.
+func rejectSecrets(ids []string) error {
+	if slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, "kst_") }) {
+		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, " +
+			"because others can read command lines")
+	}
+	return nil
+}
+
+// cloudName is the value of --cloud in the token commands: PROJECT/CLOUD, or only CLOUD, which leaves project empty.
+type cloudName struct{ project, cloud string }
+
+func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.cloud, "/") }
+
+func (*cloudName) Type() string { return "PROJECT/CLOUD" }
+
+func (n *cloudName) Set(text string) (err error) {
+	n.project, n.cloud, err = kit.CutParent(text, "project")
+	return err
+}
+
+func (n *cloudName) check() error {
+	if n.project == "" {
+		return kit.Usagef("--cloud %q: expected PROJECT/CLOUD", n.cloud)
+	}
+	return nil
+}
+
+func (n *cloudName) tokens(ctx context.Context, c *client.Client) ([]wire.Token, error) {
+	if n.cloud == "" {
+		return c.Tokens(ctx)
+	}
+	if err := n.check(); err != nil {
+		return nil, err
+	}
+	return c.CloudTokens(ctx, n.project, n.cloud)
+}
+
+func (n *cloudName) revoke(ctx context.Context, c *client.Client, id string) error {
+	if n.cloud == "" {
+		return c.RevokeToken(ctx, id)
+	}
+	if err := n.check(); err != nil {
+		return err
+	}
+	return c.RevokeCloudToken(ctx, n.project, n.cloud, id)
+}
+
+// limitToCloud validates the flags --cloud and --user, and restricts the new token's grant to that logical cloud and user.
+func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.TokenGrant) error {
+	if f.cloud.cloud == "" {
+		userWithoutProject := grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1
+		if f.user != "" || userWithoutProject {
+			return kit.Usagef("--role user and --user need --cloud PROJECT/CLOUD")
+		}
+		return kit.RequireFlags(cmd, "role")
+	}
+	grant.Role = cmp.Or(grant.Role, wire.TokenRoleUser)
+	grant.Cloud = f.cloud.cloud
+	grant.User = f.user
+	if project := f.cloud.project; project != "" && !slices.Contains(grant.Projects, project) {
+		grant.Projects = append(grant.Projects, project)
+	}
+	if grant.Role != wire.TokenRoleUser || len(grant.Projects) != 1 || len(grant.Namespaces) > 0 {
+		return kit.Usagef("--cloud needs the role user and PROJECT/CLOUD, without other projects or namespaces")
+	}
+	return kit.RejectEmptyLimits(cmd, "user")
+}
+
+func projectsOf(t wire.Token) string {
+	projects := strings.Join(t.Projects, ",")
+	if t.Cloud == "" {
+		return projects
+	}
+	return projects + "/" + t.Cloud + " as " + t.User
+}
+
+type tokensExtendFlags struct {
+	kit.Connection
+	kit.Output
+
+	expiresIn, namespace    string
+	allPods, includeExpired bool
+}
+
+func (f *tokensExtendFlags) command(a *kit.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "extend (TOKEN... | --all-pods)",
+		Short: "Postpone the expiry of access tokens",
+		Long: `Postpone the expiry of access tokens, by name or ID from keysteward status or keysteward
+tokens list, or with --all-pods for every token of the role pod. The secrets stay the
+same, so validators need neither a new file nor a restart.
+
+An expired token becomes valid again: revoke it instead if others may know it. A token
+that is already valid for longer stays unchanged, and one that a restore has suspended
+stays suspended. If one ID is unknown, no token is changed.
+
+` + kit.ExitHelp,
+		Example: `  keysteward tokens extend ci --expires-in 30d
+  keysteward tokens extend --all-pods`,
+		Args: f.checkArguments,
+		RunE: f.Checked(f.With(a, f.run)),
+	}
+	f.Connection.AddTo(cmd, kit.DefaultTimeout)
+	f.Output.AddTo(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity from now, such as 12h or 30d; 0: no expiry")
+	flags.BoolVar(&f.allPods, "all-pods", false, "extend every token of the role pod that has not expired")
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "with --all-pods: only the pods of this namespace")
+	flags.BoolVar(&f.includeExpired, "include-expired", false, "with --all-pods: also the expired tokens")
+	kit.WithoutVariable(cmd, "all-pods")
+	kit.WithoutVariable(cmd, "namespace")
+	kit.WithoutVariable(cmd, "include-expired")
+	return cmd
+}
+
+func (f *tokensExtendFlags) checkArguments(cmd *cobra.Command, ids []string) error {
+	switch {
+	case f.allPods == (len(ids) > 0):
+		return kit.Usagef("%s needs either token IDs or --all-pods: see keysteward tokens list", kit.CommandPath(cmd))
+	case !f.allPods && (f.namespace != "" || f.includeExpired):
+		return kit.Usagef("--namespace and --include-expired need --all-pods")
+	}
+	if err := rejectSecrets(ids); err != nil {
+		return err
+	}
+	return kit.RejectEmptyLimits(cmd, "namespace")
+}
+
+func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, names []string) error {
+	expires, err := kit.ExpiryAfter(f.expiresIn)
+	if err != nil {
+		return err
+	}
+	ids, err := tokenIDs(ctx, c, cloudName{}, names)
+	if err != nil {
+		return err
+	}
+	if f.allPods {
+		ids, err = f.tokensOfPods(ctx, c)
+		if err != nil {
+			return err
+		}
+	}
+	tokens, err := c.ExtendTokens(ctx, ids, expires)
+	if err != nil {
+		return err
+	}
+	return f.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: tokens}, func(g *kit.Grid) {
+		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "EXPIRES")
+		for _, t := range tokens {
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), expiry(t))
+		}
+		if slices.ContainsFunc(tokens, func(t wire.Token) bool { return !t.Expires.Equal(expires) }) {
+			g.Note("tokens that were already valid for longer are unchanged")
+		}
+	})
+}
+
+// tokensOfPods returns the IDs of the tokens that --all-pods selects.
+func (f *tokensExtendFlags) tokensOfPods(ctx context.Context, c *client.Client) (ids []string, _ error) {
+	tokens, err := c.Tokens(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range tokens {
+		inNamespace := f.namespace == "" || slices.Contains(t.Namespaces, f.namespace)
+		if t.Role == wire.TokenRolePod && inNamespace && (!t.Expired || f.includeExpired) {
+			ids = append(ids, t.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, errors.New("no token of a pod matches: see keysteward tokens list; expired ones need --include-expired")
+	}
+	return ids, nil
 }

@@ -3,6 +3,7 @@ package clouds
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -319,4 +320,135 @@ func enumerated(names []string) string {
 	}
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// placed is an object with the names of its parents, outermost first.
+type placed[T any] struct {
+	parents []string
+	object  T
+}
+
+// optionalArguments accepts the first of these nested names, or none.
+func optionalArguments(kinds ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(kinds) == 0 {
+			return kit.NoArguments(cmd, args)
+		}
+		if len(args) > len(kinds) {
+			return kit.Usagef("%s takes at most %s, got %s", kit.CommandPath(cmd), enumerated(kinds), kit.Quoted(args))
+		}
+		return nil
+	}
+}
+
+func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	hides := func(T) bool { return false }
+	use := strings.TrimSpace("list " + kit.OptionalWords(kit.Each(k.parents, placeholder)))
+	cmd := l.List(a, use, "List "+pluralOf(k.one), optionalArguments(k.parents...),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			list, err := k.allBelow(ctx, c, args)
+			if err != nil {
+				return err
+			}
+			list = slices.DeleteFunc(list, func(p placed[T]) bool { return hides(p.object) })
+			withParents := len(args) < len(k.parents)
+			shown := make([]any, len(list))
+			for i, p := range list {
+				shown[i], err = k.listed(ctx, c, l, p, withParents)
+				if err != nil {
+					return err
+				}
+			}
+			return l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { k.table(g, list, withParents) })
+		})
+	if k.filter != nil {
+		hides = k.filter(l, cmd)
+	}
+	return cmd
+}
+
+func (k kind[T]) table(g *kit.Grid, list []placed[T], withParents bool) {
+	g.Header(kit.Each(k.columns, func(c column[T]) any { return c.title })...)
+	for _, p := range list {
+		cells := kit.Each(k.columns, func(c column[T]) any { return c.value(p.object) })
+		if withParents {
+			cells[0] = strings.Join(k.pathOf(p), "/")
+		}
+		g.Row(cells...)
+	}
+}
+
+// listed returns an object's JSON or YAML in a list. The API's objects do not name their parents, so withParents adds them.
+func (k kind[T]) listed(ctx context.Context, c *client.Client, l *kit.Listing, p placed[T], withParents bool) (any, error) {
+	isDocument := k.document != nil && l.Form == kit.OutputYAML
+	if isDocument || !withParents {
+		return k.shown(ctx, c, l, p.parents, p.object)
+	}
+	text, err := json.Marshal(p.object)
+	if err != nil {
+		return nil, err
+	}
+	var own map[string]json.RawMessage
+	if err := json.Unmarshal(text, &own); err != nil {
+		return nil, err
+	}
+	all := kit.Fields{}
+	for name, value := range own {
+		all[name] = value
+	}
+	for i, parent := range k.parents {
+		all[strings.ToLower(placeholder(parent))] = p.parents[i]
+	}
+	return all, nil
+}
+
+func (k kind[T]) pathOf(p placed[T]) []string {
+	return append(slices.Clone(p.parents), k.metadata(&p.object).Name)
+}
+
+// allBelow returns the objects whose outermost parents have the given names.
+func (k kind[T]) allBelow(ctx context.Context, c *client.Client, given []string) (all []placed[T], err error) {
+	paths := [][]string{given}
+	searches := len(given) < len(k.parents)
+	if searches {
+		paths, err = parentPaths(ctx, c, k.parents[len(k.parents)-1], given)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, parents := range paths {
+		list, err := k.objects(c, parents).List(ctx)
+		deletedMeanwhile := searches && client.IsType(err, client.TypeNotFound)
+		if err != nil && !deletedMeanwhile {
+			return nil, err
+		}
+		for _, object := range list {
+			all = append(all, placed[T]{parents, object})
+		}
+	}
+	return all, nil
+}
+
+func parentPaths(ctx context.Context, c *client.Client, parentKind string, given []string) ([][]string, error) {
+	switch parentKind {
+	case ProjectKind().one:
+		return ProjectKind().pathsBelow(ctx, c, given)
+	case ProviderKind().one:
+		return ProviderKind().pathsBelow(ctx, c, given)
+	}
+	return CloudKind().pathsBelow(ctx, c, given)
+}
+
+func (k kind[T]) pathsBelow(ctx context.Context, c *client.Client, given []string) ([][]string, error) {
+	all, err := k.allBelow(ctx, c, given)
+	return kit.Each(all, k.pathOf), err
+}
+
+func ObjectCandidates[T any](newKind func() kind[T]) kit.Completer {
+	return func(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
+		k := newKind()
+		list, err := k.objects(c, kit.Each(k.parents, func(parent string) string { return l.Names[placeholder(parent)] })).List(ctx)
+		return kit.CandidatesOf(list, func(object T) (string, string) { return k.metadata(&object).Name, k.metadata(&object).Description }), err
+	}
 }

@@ -1,8 +1,15 @@
 package keys
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -170,4 +178,342 @@ func (r *compoundRun) leftOver() error {
 		left = append(left, fmt.Errorf("%d more cannot be converted: --dry-run lists them", more))
 	}
 	return errors.Join(left...)
+}
+
+// outcome says what a run does with one validator.
+type outcome string
+
+const (
+	outcomeSend outcome = "send"
+	// outcomeSent covers the requests of earlier runs too.
+	outcomeSent        outcome = "sent"
+	outcomePrint       outcome = "print"
+	outcomeCompounding outcome = "already-compounding"
+	// outcomeLeftOut is for a key of a pool whose validator exits, or that has no deposit.
+	outcomeLeftOut outcome = "left-out"
+	outcomeRefused outcome = "refused"
+)
+
+var outcomeTexts = []struct {
+	outcome outcome
+	text    string
+}{
+	{outcomeSend, "to send"},
+	{outcomeSent, "sent"},
+	{outcomePrint, "for the owner's wallet"},
+	{outcomeCompounding, "already compounding"},
+	{outcomeLeftOut, "left out (retired, exiting or unpaid)"},
+	{outcomeRefused, "not possible"},
+}
+
+// conversion is the plan for one validator, and later its result.
+type conversion struct {
+	Pubkey  string  `json:"pubkey"`
+	Outcome outcome `json:"outcome"`
+	// ID is that of the stake change.
+	ID     string `json:"id,omitempty"`
+	Detail string `json:"detail,omitempty"`
+
+	change  wire.StakeChange
+	preview wire.StakePreview
+}
+
+func (c *conversion) refuse(format string, args ...any) {
+	c.Outcome = outcomeRefused
+	c.Detail = fmt.Sprintf(format, args...)
+}
+
+func (r *compoundRun) with(o outcome) []*conversion {
+	return slices.DeleteFunc(slices.Clone(r.plan), func(c *conversion) bool { return c.Outcome != o })
+}
+
+func (r *compoundRun) summary() string {
+	var parts []string
+	for _, o := range outcomeTexts {
+		if n := len(r.with(o.outcome)); n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, o.text))
+		}
+	}
+	return format.Plural(len(r.plan), "validator") + ": " + strings.Join(parts, ", ")
+}
+
+func (r *compoundRun) makePlan(ctx context.Context, named []string) error {
+	keys, err := r.selectKeys(ctx, named)
+	if err != nil {
+		return err
+	}
+	earlier := make(map[string][]wire.StakeChange)
+	for s, err := range r.client.StakeChanges(ctx) {
+		if err != nil {
+			return err
+		}
+		if s.Operation == compounding(s.Operation.Pubkey) && !wasNeverSigned(s) {
+			earlier[s.Operation.Pubkey] = append(earlier[s.Operation.Pubkey], s)
+		}
+	}
+	for i, key := range keys {
+		c := &conversion{Pubkey: key.Pubkey}
+		r.plan = append(r.plan, c)
+		switch {
+		case kindOfCredentials(key) == kindCompounding:
+			c.Outcome = outcomeCompounding
+		case len(named) == 0 && !canHaveDuties(key):
+			c.Outcome = outcomeLeftOut
+		default:
+			if err := r.planOne(ctx, c, earlier[key.Pubkey]); err != nil {
+				return err
+			}
+		}
+		r.meter.Show("validators checked", i+1, len(keys))
+	}
+	return nil
+}
+
+func canHaveDuties(key wire.Key) bool {
+	inUse := []wire.KeyState{wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateShared, wire.KeyStateResting}
+	return slices.Contains(inUse, key.State) && !isExiting(key.ValidatorStatus)
+}
+
+// selectKeys returns the named keys, or all keys of the pool if none is named.
+func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wire.Key, _ error) {
+	byPubkey := make(map[string]wire.Key)
+	for key, err := range r.client.Pool(r.pool).Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		byPubkey[key.Pubkey] = key
+		if len(named) == 0 {
+			keys = append(keys, key)
+		}
+	}
+	for _, pubkey := range named {
+		key, exists := byPubkey[pubkey]
+		if !exists && r.pool != "" {
+			return nil, fmt.Errorf("key %s is not in pool %s", pubkey, r.pool)
+		}
+		if !exists {
+			return nil, fmt.Errorf("key %s does not exist", pubkey)
+		}
+		keys = append(keys, key)
+	}
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("pool %s has no keys", r.pool)
+	}
+	return keys, nil
+}
+
+// planOne decides about a validator. An earlier request that may still succeed counts whatever its ID, so that a new --id
+// repeats only those that have failed.
+func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire.StakeChange) error {
+	if i := slices.IndexFunc(earlier, maySucceed); i >= 0 {
+		c.note(earlier[i])
+		return nil
+	}
+	id := strings.TrimSuffix(defaultChangeID(compounding(c.Pubkey))+"-"+r.id, "-")
+	if i := slices.IndexFunc(earlier, func(s wire.StakeChange) bool { return s.ID == id }); i >= 0 && !r.print {
+		c.note(earlier[i])
+		return nil
+	}
+	var err error
+	c.preview, err = r.preview(ctx, c.Pubkey)
+	switch reason, refused := refusalOf(err); {
+	case refused:
+		c.refuse("%s", reason)
+	case err != nil:
+		return err
+	case r.print || !c.preview.ByCluster:
+		c.Outcome = outcomePrint
+		c.Detail = "from " + c.preview.Transaction.From
+	default:
+		c.Outcome = outcomeSend
+		c.ID = id
+	}
+	return nil
+}
+
+func maySucceed(s wire.StakeChange) bool {
+	return s.State != wire.StakeChangeStateFailed && s.State != wire.StakeChangeStateUnknown
+}
+
+// note takes the outcome from the validator's stake change.
+func (c *conversion) note(s wire.StakeChange) {
+	c.change = s
+	c.ID = s.ID
+	c.Outcome = outcomeSent
+	c.Detail = strings.TrimSpace(fmt.Sprintf("%s %s%s", s.State, s.TxHash, beaconChainText(s)))
+	if !maySucceed(s) {
+		c.refuse("%s: %s: %s; to try again, give a new --id", s.ID, s.State, cmp.Or(s.Reason, "no reason given"))
+	}
+}
+
+// refusalOf returns the reason if the servers have refused one validator, and others can still be converted.
+func refusalOf(err error) (reason string, refused bool) {
+	p, is := errors.AsType[*client.Problem](err)
+	if !is || p.Type != client.TypeWrongState || isFeeTooHigh(err) {
+		return "", false
+	}
+	return p.Detail, true
+}
+
+// isFeeTooHigh reports whether the contract's fee is above the servers' own limit.
+func isFeeTooHigh(err error) bool {
+	p, is := errors.AsType[*client.Problem](err)
+	return is && p.Field == "requestFeeWei"
+}
+
+const (
+	// compoundGroup is how many requests are planned between two checks of the fee. The leader signs them only as fast as blocks
+	// include the earlier ones, so the next check sees their effect.
+	compoundGroup = 8
+	// feePoll is the time between two checks of a fee that is too high. The fee changes once per block.
+	feePoll = 4 * time.Second
+	// feeGrowth is the number of queued requests by which the contract's fee grows e-fold (EIP-7251).
+	feeGrowth  = 17
+	weiPerGwei = 1_000_000_000
+)
+
+// sendAll returns when every request is signed, or with --wait when every outcome is known.
+func (r *compoundRun) sendAll(ctx context.Context) error {
+	isSigned := func(s wire.StakeChange) bool { return s.State != wire.StakeChangeStatePlanned }
+	earlier := r.with(outcomeSent)
+	if err := r.awaitEach(ctx, earlier, isSigned, ""); err != nil {
+		return err
+	}
+	toSend := r.with(outcomeSend)
+	done := len(earlier)
+	for group := range slices.Chunk(toSend, compoundGroup) {
+		r.meter.Show("requests sent", done, len(earlier)+len(toSend))
+		if err := r.sendGroup(ctx, group); err != nil {
+			return err
+		}
+		if err := r.awaitEach(ctx, group, isSigned, ""); err != nil {
+			return err
+		}
+		done += len(group)
+		r.meter.Show("requests sent", done, len(earlier)+len(toSend))
+	}
+	if !r.wait {
+		return nil
+	}
+	return r.awaitEach(ctx, r.with(outcomeSent), isSettled, "requests finalized")
+}
+
+func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error {
+	feeChecked := false
+	for _, c := range group {
+		var err error
+		if !feeChecked {
+			err = r.awaitFee(ctx, c.Pubkey)
+			feeChecked = err == nil
+		}
+		var change wire.StakeChange
+		if err == nil {
+			change, err = r.client.ChangeStake(ctx, c.ID, compounding(c.Pubkey))
+		}
+		switch reason, refused := refusalOf(err); {
+		case refused:
+			c.refuse("%s", reason)
+		case err != nil:
+			return err
+		default:
+			c.note(change)
+		}
+	}
+	return nil
+}
+
+// awaitEach polls the changes that were sent until each has failed or is far enough. A change that fails without a transaction
+// ends the run, because its cause, such as a lack of funds, would fail the others too.
+func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnough func(wire.StakeChange) bool, progress string) error {
+	for i, c := range list {
+		for polls := 0; c.Outcome == outcomeSent && !farEnough(c.change); polls++ {
+			if polls > 0 && sleep.For(ctx, stakePoll) != nil {
+				return fmt.Errorf("%w: %s is still %s: %w", client.ErrOutcomeUnknown, c.ID, c.change.State, ctx.Err())
+			}
+			change, err := r.client.StakeChange(ctx, c.ID)
+			if err != nil {
+				return fmt.Errorf("%w: %s continues: %w", client.ErrOutcomeUnknown, c.ID, err)
+			}
+			c.note(change)
+		}
+		if wasNeverSigned(c.change) {
+			c.refuse("%s", c.change.Reason)
+			return fmt.Errorf("%s: %s", c.ID, c.change.Reason)
+		}
+		if progress != "" {
+			r.meter.Show(progress, i+1, len(list))
+		}
+	}
+	return nil
+}
+
+// preview checks a validator. It waits while the servers refuse the contract's fee, except in a dry run.
+func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePreview, error) {
+	for {
+		p, err := r.client.PreviewStakeChange(ctx, compounding(pubkey))
+		if !isFeeTooHigh(err) || r.dryRun {
+			return p, err
+		}
+		if err := r.pauseForFee(ctx); err != nil {
+			return p, err
+		}
+	}
+}
+
+// awaitFee waits until the contract's fee is within the limit. Older servers do not report the fee, but offer at least twice
+// as much.
+func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
+	for {
+		p, err := r.preview(ctx, pubkey)
+		if err != nil {
+			return err
+		}
+		if feeOf(p) <= r.maxFeeGwei*weiPerGwei {
+			return nil
+		}
+		if err := r.pauseForFee(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func feeOf(p wire.StakePreview) int64 {
+	if p.RequestFeeWei > 0 {
+		return p.RequestFeeWei
+	}
+	return offeredWei(p) / 2
+}
+
+func offeredWei(p wire.StakePreview) int64 {
+	wei, _ := strconv.ParseInt(p.Transaction.Value, 0, 64)
+	return wei
+}
+
+func (r *compoundRun) pauseForFee(ctx context.Context) error {
+	state := fmt.Sprintf("the contract's fee is above --%s %d", flagMaxRequestFee, r.maxFeeGwei)
+	r.meter.Say("waiting: " + state + "; it falls by 6% with each block that has no request")
+	if err := sleep.For(ctx, feePoll); err != nil {
+		return fmt.Errorf("%s: %w", state, err)
+	}
+	return nil
+}
+
+// printCalls prints the transactions for wallets, and warns if they would raise the fee above what they offer.
+func (r *compoundRun) printCalls() error {
+	calls := r.with(outcomePrint)
+	for _, c := range calls {
+		if err := kit.PrintJSONLine(r.cmd, c.preview.Transaction); err != nil {
+			return err
+		}
+	}
+	if len(calls) == 0 {
+		return nil
+	}
+	p := calls[0].preview
+	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, feeOf(p)))))
+	if len(calls) > covered {
+		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee of only about %s in a row, and later ones revert: "+
+			"send the others at one per block, or repeat the command when the chain shows the first", format.Plural(covered, "request")))
+	}
+	return nil
 }

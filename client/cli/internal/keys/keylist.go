@@ -1,17 +1,23 @@
 package keys
 
 import (
+	"cmp"
 	"context"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
+	"slices"
+	"sort"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/textfile"
@@ -293,4 +299,161 @@ func withoutCharacter(err error, word string) error {
 		return fmt.Errorf("%w: character %d is not a hexadecimal digit", validator.ErrPublicKey, len(word)-len(digits)+i+1)
 	}
 	return err
+}
+
+// keyTable is a CSV file with a column "pubkey", as the web page exports it and as a spreadsheet saves it again.
+type keyTable struct {
+	rows   *csv.Reader
+	column int
+}
+
+// findKeyTable returns nil unless the first row is the header of such a table.
+func findKeyTable(text string) *keyTable {
+	if !namesColumn(text) {
+		return nil
+	}
+	if strings.HasPrefix(text, "sep=") {
+		text = "#" + text // This is Excel's name for the separator. As a comment, it still counts in line numbers.
+	}
+	for _, separator := range ",;\t" {
+		t := &keyTable{rows: csv.NewReader(strings.NewReader(text))}
+		t.rows.Comma = separator
+		t.rows.Comment = '#'
+		t.rows.FieldsPerRecord = -1
+		header, err := t.nextRow()
+		t.column = slices.IndexFunc(header, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), "pubkey") })
+		if err != nil || t.column < 0 {
+			continue
+		}
+		if t.column > 0 {
+			t.rows.Comment = 0 // A row can begin with a cell such as "#1".
+		}
+		return t
+	}
+	return nil
+}
+
+// namesColumn reports whether the text begins as a table can. Parsing a list of one long line as CSV would need many times its size.
+func namesColumn(text string) bool {
+	const maxHeader = 1 << 20
+	return strings.Contains(strings.ToLower(text[:min(len(text), maxHeader)]), "pubkey")
+}
+
+// nextRow skips rows whose cells are all empty.
+func (t *keyTable) nextRow() ([]string, error) {
+	for {
+		row, err := t.rows.Read()
+		if err != nil || strings.TrimSpace(strings.Join(row, "")) != "" {
+			return row, err
+		}
+	}
+}
+
+// addKeys accepts only whole public keys, because a number in that column has probably slipped in from another one.
+func (t *keyTable) addKeys(ctx context.Context, list *keyList, label string) error {
+	for ctx.Err() == nil {
+		row, err := t.nextRow()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return kit.Usagef("%s: %w", label, err)
+		}
+		line, _ := t.rows.FieldPos(0)
+		text := ""
+		if t.column < len(row) {
+			text = strings.ToLower(strings.TrimSpace(row[t.column]))
+		}
+		if _, err := validator.ParsePublicKey(text); err != nil {
+			return kit.Usagef("%s, line %d, column pubkey: %w; give the whole key, or delete the row", label, line, withoutCharacter(err, text))
+		}
+		if _, err := list.add(text); err != nil {
+			return kit.Usagef("%s: %w", label, err)
+		}
+	}
+	return fmt.Errorf("read the list of keys: %w", ctx.Err())
+}
+
+const seedPrefix = "seed:"
+
+// seedRange is a range of derivation indexes that includes both ends.
+type seedRange struct{ first, last uint64 }
+
+var errSeedRange = errors.New("malformed index of the seed: write seed:64 or seed:64-127, without spaces, and with numbers below 2^32")
+
+func parseSeedRange(word string) (r seedRange, err error) {
+	first, last, isRange := strings.Cut(strings.TrimPrefix(word, seedPrefix), "-")
+	if !isRange {
+		last = first
+	}
+	r.first, err = strconv.ParseUint(first, 10, 32)
+	if err != nil {
+		return r, errSeedRange
+	}
+	r.last, err = strconv.ParseUint(last, 10, 32)
+	if err != nil {
+		return r, errSeedRange
+	}
+	if r.last < r.first {
+		return r, fmt.Errorf("the range seed:%d-%d is reversed: write seed:%[2]d-%[1]d", r.first, r.last)
+	}
+	return r, nil
+}
+
+type seedKey struct {
+	index  uint64
+	pubkey string
+}
+
+// seedKeys are the cluster's keys that derive from its seed, ordered by index.
+type seedKeys struct {
+	keys []seedKey
+	// skipTo has, for each position that take has returned, a later position up to which all were returned. So overlapping ranges
+	// cost no more than their union.
+	skipTo map[int]int
+}
+
+func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
+	s := &seedKeys{skipTo: make(map[int]int)}
+	for key, err := range c.Keys(ctx, "") {
+		if err != nil {
+			return nil, fmt.Errorf("look up indexes of the seed: %w", err)
+		}
+		if key.Path != "" {
+			s.keys = append(s.keys, seedKey{index: uint64(key.Index), pubkey: key.Pubkey}) //nolint:gosec // not negative
+		}
+	}
+	slices.SortFunc(s.keys, func(a, b seedKey) int { return cmp.Compare(a.index, b.index) })
+	return s, nil
+}
+
+// places returns the positions of a range's keys, without the end. It fails unless the cluster has every one of them.
+func (s *seedKeys) places(r seedRange) (from, to int, err error) {
+	from = sort.Search(len(s.keys), func(i int) bool { return s.keys[i].index >= r.first })
+	//nolint:gosec // positions are not negative
+	present := sort.Search(len(s.keys)-from, func(i int) bool { return s.keys[from+i].index != r.first+uint64(i) })
+	missing := r.first + uint64(present) //nolint:gosec // not negative
+	if missing <= r.last {
+		return 0, 0, fmt.Errorf("no key of the cluster has the index %d of the seed: keysteward keys list shows the indexes; "+
+			"imported keys have none, and existing validators get theirs when the search after keysteward init has found them", missing)
+	}
+	return from, from + int(r.last-r.first) + 1, nil //nolint:gosec // at most len(s.keys)
+}
+
+// take returns the public keys of a range, except those that it has returned before.
+func (s *seedKeys) take(r seedRange) (pubkeys []string, err error) {
+	from, to, err := s.places(r)
+	if err != nil {
+		return nil, err
+	}
+	for i := from; i < to; {
+		next, taken := s.skipTo[i]
+		if !taken {
+			pubkeys = append(pubkeys, s.keys[i].pubkey)
+			next = i + 1
+		}
+		s.skipTo[i] = max(next, to)
+		i = next
+	}
+	return pubkeys, nil
 }
