@@ -3,11 +3,13 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
@@ -152,3 +154,106 @@ func (n *Node) change(what string, index uint64, begin func() raft.IndexFuture) 
 		return fmt.Errorf("%s: %w", what, err)
 	}
 }
+
+// MembershipCode says why a membership change or a leadership transfer failed. The values are stable.
+type MembershipCode string
+
+// These are the codes of a [MembershipError].
+const (
+	// NotMember means that the cluster has no such member.
+	NotMember MembershipCode = "not-a-member"
+	// QuorumAtRisk means that too few of the remaining voters are reachable to form a majority.
+	QuorumAtRisk MembershipCode = "quorum-at-risk"
+	// LessTolerant means that the cluster would tolerate fewer failures, and that the change was not forced.
+	LessTolerant MembershipCode = "less-tolerant"
+	// CannotJoin means that the node cannot join in its present state.
+	CannotJoin MembershipCode = "not-let-in"
+	// NotCaughtUp means that the member is not ready to vote.
+	NotCaughtUp MembershipCode = "not-caught-up"
+	// CannotLead means that leadership could not be transferred to the named voter or, if none was named, to any voter.
+	CannotLead MembershipCode = "can-not-lead"
+	// MembersBusy means that another configuration change was made at the same time. The request can be repeated.
+	MembersBusy MembershipCode = "members-busy"
+)
+
+// MembershipError says that a membership change or a leadership transfer failed. Detail tells the operator why, and what to
+// do.
+type MembershipError struct {
+	Code   MembershipCode
+	Detail string
+}
+
+// Error implements error.
+func (k *MembershipError) Error() string { return string(k.Code) + ": " + k.Detail }
+
+// MembershipErrorf returns a [MembershipError].
+func MembershipErrorf(code MembershipCode, format string, args ...any) error {
+	return &MembershipError{Code: code, Detail: fmt.Sprintf(format, args...)}
+}
+
+// Requester is the operator who requested a change, for the audit record.
+type Requester struct {
+	Caller    *fsmpb.Caller
+	RequestID string
+}
+
+// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total number of voters, and
+// silent is the number that have already failed.
+func Tolerance(voters, silent int) int { return max(0, voters-silent-(voters/2+1)) }
+
+// UseAddress makes this node reach a member at another address, until that member's address in the configuration changes or
+// the process ends. The caller must have verified that the member answers at the address.
+func (n *Node) UseAddress(m Member, address string) {
+	stored := m.Address
+	if m.Stored != "" {
+		stored = m.Stored
+	}
+	n.raft.UseAddress(raft.ServerID(m.ID), raft.ServerAddress(stored), raft.ServerAddress(address))
+}
+
+// StoreAddress writes the address of a moved member into the configuration. See [Node.AddNonvoter] for the index and the
+// errors.
+//
+// Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses would
+// block each other. If the address is taken, StoreAddress therefore first stores an equivalent spelling with a zero before the
+// port, such as host:08300. A later call stores the usual spelling.
+func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
+	address := m.Address
+	if slices.ContainsFunc(n.raft.StoredServers(), func(s raft.Server) bool { return string(s.Address) == address }) {
+		host, port, _ := net.SplitHostPort(address)
+		address = net.JoinHostPort(host, "0"+port)
+	}
+	if address == m.Stored {
+		return false, nil
+	}
+	// For an existing voter, AddNonvoter changes only the address.
+	if err := n.AddNonvoter(m.ID, address, index); err != nil {
+		return false, err
+	}
+	n.UseAddress(Member{ID: m.ID, Address: address}, m.Address)
+	return true, nil
+}
+
+// ClusterID returns the ID of the cluster that the node belongs to or is joining. The ID is known even before the log is
+// applied. It is empty on a new node, and before the cluster's first leadership session.
+func (n *Node) ClusterID() string {
+	if id := n.View().Meta().GetClusterId(); id != "" {
+		return id
+	}
+	id, _ := n.folder.Cluster()
+	return id
+}
+
+// Joining reports whether the node has asked to join its cluster and does not vote yet.
+func (n *Node) Joining() bool {
+	_, joining := n.folder.Cluster()
+	return joining
+}
+
+// RecordJoining stores on disk which cluster the node is joining.
+func (n *Node) RecordJoining(clusterID string) error {
+	return n.folder.RecordJoining(clusterID)
+}
+
+// RecordJoined stores on disk that the node has finished joining and is now a voter.
+func (n *Node) RecordJoined() error { return n.folder.RecordCluster(n.ClusterID()) }

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/keysteward/keysteward/node/internal/datadir"
 )
@@ -114,4 +116,87 @@ func (n *Node) ProcessorCheck() Check { return processorCheck(n.raft.ProcessorWa
 
 func processorCheck(share float64) Check {
 	return Check{Name: "processor", OK: share <= maxWaitShare, Detail: fmt.Sprintf("waits for a processor %.0f %% of the time", 100*share)}
+}
+
+// CommitsCheck names the readiness check that fails while this node sees no write committed.
+const CommitsCheck = "commits"
+
+// commitTimeouts is how long writes may wait before a node is not ready, in heartbeat timeouts. That is time enough to replace a
+// leader that commits nothing.
+const commitTimeouts = 10
+
+// WritesCommit returns the check [CommitsCheck]. It fails if writes stall, for any cause. The leader says how long its entries have
+// waited. Every leader also writes a tick in each TickInterval, so a node that applies nothing for longer fails without being told.
+func (n *Node) WritesCommit() Check {
+	limit := commitTimeouts * n.cfg.HeartbeatTimeout
+	if waited := n.raft.CommitWait(); waited >= limit {
+		return Check{Name: CommitsCheck, Detail: fmt.Sprintf("the leader has committed no entry for %v", waited.Round(time.Second))}
+	}
+	if idle := time.Since(*n.replica.advancedAt.Load()); idle >= n.cfg.TickInterval+limit {
+		return Check{Name: CommitsCheck, Detail: fmt.Sprintf("this node has applied no entry for %v", idle.Round(time.Second))}
+	}
+	return Check{Name: CommitsCheck, OK: true, Detail: "no write is overdue"}
+}
+
+// readinessInterval is how often LogReadiness runs the checks. A failure that is seen only once, such as during a leader
+// change, is not logged.
+const readinessInterval = time.Second
+
+// LogReadiness runs the readiness checks until the context ends. It logs when a check begins to fail and when it recovers.
+func (n *Node) LogReadiness(ctx context.Context) {
+	ticker := time.NewTicker(readinessInterval)
+	defer ticker.Stop()
+	history := readinessLog{failing: make(map[string]int), logged: make(map[string]string)}
+	for {
+		for _, c := range n.Checks() {
+			switch history.observe(c) {
+			case lineFails:
+				n.log.Warn("not ready", "check", c.Name, "reason", c.Detail)
+			case lineRecovered:
+				n.log.Info("ready again", "check", c.Name, "detail", c.Detail)
+			case lineNone:
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+// line says which log line, if any, the result of a check causes.
+type line int
+
+const (
+	lineNone line = iota
+	lineFails
+	lineRecovered
+)
+
+// readinessLog remembers the results of earlier checks and what was logged about them.
+type readinessLog struct {
+	// failing counts the consecutive failures of each check.
+	failing map[string]int
+	// logged has the reason that was logged for each failing check.
+	logged map[string]string
+}
+
+func (r readinessLog) observe(c Check) line {
+	_, wasLogged := r.logged[c.Name]
+	if c.OK {
+		delete(r.failing, c.Name)
+		delete(r.logged, c.Name)
+		if wasLogged {
+			return lineRecovered
+		}
+		return lineNone
+	}
+	r.failing[c.Name]++
+	// A failing check is logged once, even if its message changes.
+	if wasLogged || r.failing[c.Name] < 2 {
+		return lineNone
+	}
+	r.logged[c.Name] = c.Detail
+	return lineFails
 }

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"context"
 	"runtime"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -249,4 +252,68 @@ func TestRestartedNodeIsCaughtUpOnlyWithItsState(t *testing.T) {
 		require.Less(t, time.Since(began), patience)
 	}
 	require.NotNil(t, m.View().Member(strconv.Itoa(writes-1)))
+}
+
+// forgetfulLog refuses entries at once, so that its disk shows no sign of a fault.
+type forgetfulLog struct {
+	consensus.DiskLog
+
+	refuses *atomic.Bool
+}
+
+func (l forgetfulLog) StoreLogs(logs []*raft.Log) error {
+	if l.refuses.Load() {
+		return context.Canceled
+	}
+	return l.DiskLog.StoreLogs(logs)
+}
+
+func TestNodeThatSeesNoCommitIsNotReady(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		refuses := map[*member]*atomic.Bool{}
+		c := newCluster(t, 3, func(m *member) {
+			own := new(atomic.Bool)
+			refuses[m] = own
+			m.cfg.TickInterval = time.Second
+			m.cfg.CommitTimeout = time.Hour
+			m.cfg.wrapLog = func(l consensus.DiskLog) consensus.DiskLog { return forgetfulLog{l, own} }
+		})
+		leader := c.leader()
+		followers := c.others(leader)
+		passing := func() [3]bool {
+			return [3]bool{leader.passes(CommitsCheck), followers[0].passes(CommitsCheck), followers[1].passes(CommitsCheck)}
+		}
+		<-time.After(3 * commitTimeouts * rafttest.HeartbeatTimeout)
+		require.Equal(t, [3]bool{true, true, true}, passing())
+
+		refuses[followers[0]].Store(true)
+		eventually(t, "one follower applies nothing", func() bool { return passing() == [3]bool{true, false, true} })
+		refuses[followers[1]].Store(true)
+		eventually(t, "nothing commits", func() bool { return passing() == [3]bool{} })
+
+		refuses[followers[0]].Store(false)
+		refuses[followers[1]].Store(false)
+		eventually(t, "all commit again", func() bool { return passing() == [3]bool{true, true, true} })
+	})
+}
+
+func TestReadinessLogTellsWhatLasts(t *testing.T) {
+	t.Parallel()
+	r := readinessLog{failing: make(map[string]int), logged: make(map[string]string)}
+	for i, step := range []struct {
+		check Check
+		want  line
+	}{
+		{Check{Name: "leader", OK: false}, lineNone}, // a change of leader
+		{Check{Name: "leader", OK: true}, lineNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineFails},
+		{Check{Name: "leader", OK: true}, lineNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineNone}, // already logged
+		{Check{Name: "unsealed", OK: true}, lineRecovered},
+		{Check{Name: "unsealed", OK: true}, lineNone},
+	} {
+		require.Equal(t, step.want, r.observe(step.check), "step %d", i)
+	}
 }

@@ -3,6 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -46,5 +51,123 @@ func (n *Node) snapshotWhenDue(ctx context.Context) {
 				_ = sleep.For(ctx, snapshotRetry)
 			}
 		}
+	}
+}
+
+const (
+	// minReplayBudget keeps a node with a small state from writing snapshots all the time.
+	minReplayBudget = 500 * time.Millisecond
+	// entryReadTime is roughly what a replay spends on an entry before it applies it.
+	entryReadTime = 10 * time.Microsecond
+)
+
+// replayCost estimates how long a restart would take to apply the log again, from how long that took the first time. A snapshot is
+// due when that is as long as the last snapshot took to read or to encode. So a restart takes at most about twice as long as it
+// must, and snapshots cost about as much processor time as the commands, whichever commands they are.
+type replayCost struct {
+	// due is signaled by each entry beyond the budget.
+	due chan struct{}
+
+	mu sync.Mutex
+	// total is the cost of all entries so far, and dueAt the total at which the next snapshot is due.
+	total, dueAt time.Duration
+}
+
+func newReplayCost() *replayCost {
+	c := &replayCost{due: make(chan struct{}, 1)}
+	c.noteSnapshot(0, 0)
+	return c
+}
+
+func (c *replayCost) noteEntry(took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.total += took + entryReadTime
+	c.signalIfDue()
+}
+
+func (c *replayCost) soFar() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.total
+}
+
+// noteSnapshot notes a snapshot that was written or read. covered is the result of soFar at its last entry.
+func (c *replayCost) noteSnapshot(covered, took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	budget := max(took, minReplayBudget)
+	// All members apply the same entries. If they wrote their snapshots together, every majority would be slow.
+	c.dueAt = covered + budget - rand.N(budget/4) //nolint:gosec // it is no secret
+	select {
+	case <-c.due:
+	default:
+	}
+	c.signalIfDue()
+}
+
+func (c *replayCost) signalIfDue() {
+	if c.total < c.dueAt {
+		return
+	}
+	select {
+	case c.due <- struct{}{}:
+	default:
+	}
+}
+
+const (
+	// pieceBytes is how many bytes of a snapshot are written between two syncs.
+	pieceBytes = 1 << 20
+	// maxPause is the longest time that a pacedWriter sleeps after a sync.
+	maxPause = 20 * time.Millisecond
+)
+
+// pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot would delay writes to the
+// log, and clients wait for those writes. After each piece it sleeps for as long as the piece took, up to maxPause, so that
+// a snapshot uses about half a core.
+type pacedWriter struct {
+	out   io.Writer
+	sync  func()
+	bytes int
+	begin time.Time
+	// worked is the time for all complete pieces, without syncs and pauses.
+	worked time.Duration
+}
+
+func newPacedWriter(out io.Writer, sync func()) *pacedWriter {
+	return &pacedWriter{out: out, sync: sync, begin: time.Now()}
+}
+
+// Write implements io.Writer.
+func (p *pacedWriter) Write(b []byte) (int, error) {
+	n, err := p.out.Write(b)
+	p.bytes += n
+	if p.bytes < pieceBytes || err != nil {
+		return n, err
+	}
+	p.worked += time.Since(p.begin)
+	p.sync()
+	time.Sleep(min(time.Since(p.begin), maxPause))
+	p.bytes = 0
+	p.begin = time.Now()
+	return n, nil
+}
+
+// snapshotFile returns the file of a snapshot that the Raft library is writing.
+func snapshotFile(dataDir, id string) string {
+	return filepath.Join(dataDir, "snapshots", id+".tmp", "state.bin")
+}
+
+// syncSnapshot returns a function that syncs the part of a snapshot that has been written so far. The function ignores
+// errors, because the Raft library syncs the complete file at the end.
+func syncSnapshot(dataDir string, id func() string) func() {
+	return func() {
+		f, err := os.Open(snapshotFile(dataDir, id()))
+		if err != nil {
+			return
+		}
+		defer f.Close()
+		_ = f.Sync()
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 	"github.com/keysteward/keysteward/node/tracing"
 )
@@ -229,4 +230,38 @@ func TestSnapshotTime(t *testing.T) {
 	require.Equal(t, int64(1700000000123), at.UnixMilli())
 	_, ok = snapshotTime("nonsense")
 	require.False(t, ok)
+}
+
+func TestCommitTimesOfTheLastHour(t *testing.T) {
+	t.Parallel()
+	var c commitTimes
+	start := time.Date(2026, 1, 1, 10, 58, 0, 0, time.UTC)
+	c.observe(start.Add(-time.Hour), time.Hour)
+	for ms := range 100 {
+		c.observe(start, time.Duration(ms+1)*time.Millisecond)
+	}
+	c.observe(start.Add(5*time.Minute), 0)
+	list := c.lastHour(start.Add(59 * time.Minute))
+	require.Len(t, list, 2)
+	require.EqualValues(t, 100, list[0].Entries)
+	require.InEpsilon(t, 50*time.Millisecond, list[0].Median, 0.1)
+	require.InEpsilon(t, 99*time.Millisecond, list[0].P99, 0.1)
+	require.Equal(t, list[1:], c.lastHour(start.Add(time.Hour)))
+}
+
+// BenchmarkProposed measures the cost of a command's metrics without a tracer.
+func BenchmarkProposed(b *testing.B) {
+	n := &Node{
+		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(&logtest.Log{}, nil)),
+		metrics: newMetrics(),
+	}
+	s := newSession(n, 7)
+	cmd := &fsmpb.Command{
+		RequestId: "r1", Body: fsmpb.BodyOf(&fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: "a", Name: "b"}}),
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		ctx, span := tracing.Continue(b.Context(), n.cfg.Tracer, "propose")
+		s.recordOutcome(ctx, span, cmd, time.Now(), outcome{timing: entryTiming{index: 1}})
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -154,4 +155,60 @@ func (s *Service) urlOf(pathAndQuery string) string {
 	u := s.url.JoinPath(path)
 	u.RawQuery = strings.Trim(u.RawQuery+"&"+query, "&")
 	return u.String()
+}
+
+// Transport adapts the transport of a library that builds its own requests to one service, such as an S3 client. The result
+// names the proxy when a connection fails, and respects Retry-After like [Service.Call]. Without that header, the library's own
+// backoff applies. The transport next must select its proxy from the environment; nil means [http.DefaultTransport].
+func Transport(next http.RoundTripper) http.RoundTripper {
+	if next == nil {
+		next = http.DefaultTransport
+	}
+	return &transport{next: next, limit: newRateLimit(0)}
+}
+
+type transport struct {
+	next  http.RoundTripper
+	limit *rateLimit
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := t.limit.admit(r.Context()); err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close()
+		}
+		return nil, err
+	}
+	response, err := t.next.RoundTrip(r)
+	if err != nil {
+		return nil, throughProxy(err, proxyOf(r.URL))
+	}
+	var refusal *Refusal
+	if RetryAfter(response.Header) > 0 {
+		refusal = &Refusal{Status: response.StatusCode, RateLimited: response.StatusCode == http.StatusTooManyRequests}
+	}
+	t.limit.record(refusal, response.Header)
+	return response, nil
+}
+
+// proxyOf returns the proxy that the environment selects for a URL, or nil.
+func proxyOf(u *url.URL) *url.URL {
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: u}) // The transport reports an invalid setting.
+	return proxy
+}
+
+func proxyNote(proxy *url.URL) string {
+	if proxy == nil {
+		return ""
+	}
+	return fmt.Sprintf(" (through the proxy %s of HTTP_PROXY or HTTPS_PROXY; NO_PROXY exempts a host)", proxy.Host)
+}
+
+// throughProxy adds the proxy's name to an error, unless proxy is nil.
+func throughProxy(err error, proxy *url.URL) error {
+	if proxy == nil {
+		return err
+	}
+	return fmt.Errorf("%w%s", err, proxyNote(proxy))
 }

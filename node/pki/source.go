@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -232,4 +233,17 @@ func (s *Source) logState() {
 	case was != "":
 		s.cfg.Logger.Info("certificates valid again", "port", s.cfg.Port, "detail", detail)
 	}
+}
+
+// Expiry returns the earliest expiry time in the certificate chain that this node presents on the port that s serves.
+func (s *Source) Expiry() time.Time {
+	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
+// Warning says why the certificates need an operator's attention. It is empty if they do not.
+func (s *Source) Warning() string {
+	if code, detail := s.state(); code != codeValid {
+		return detail
+	}
+	return ""
 }

@@ -1,17 +1,26 @@
 package seal
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 	kmsapi "k8s.io/kms/apis/v2"
 )
 
@@ -145,4 +154,229 @@ func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 	}
 	defer clear(key)
 	return decrypt(key, box.Sealed, box.bind(additional))
+}
+
+// kmsMaxResponse is the maximum size of a plugin's response in bytes.
+const kmsMaxResponse = 128 << 10
+
+var (
+	errKMSRoundTrip = errors.New("KMS plugin decrypts to another value than it encrypted")
+	errKMSHealth    = errors.New("KMS plugin is unhealthy")
+	errKMSAnswer    = errors.New("KMS plugin violates the protocol")
+	errKMSCall      = errors.New("KMS plugin call failed")
+	// errKMSRefused says that the plugin was reached, and answered with an error.
+	errKMSRefused = fmt.Errorf("%w", errKMSCall)
+)
+
+// kmsClient calls a plugin over one connection.
+type kmsClient struct {
+	api     kmsapi.KeyManagementServiceClient
+	timeout time.Duration
+}
+
+// dial connects to the KMS plugin, passes a client to the callback, and closes the connection afterwards. Calls are rare, so
+// connecting each time is cheap, and it still works after the plugin has restarted.
+func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
+	conn, err := grpc.NewClient("passthrough:///plugin",
+		// There is no TLS, because the file mode of the socket controls access.
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", k.socket)
+		}),
+		grpc.WithAuthority("localhost"),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(kmsMaxResponse)),
+	)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errKMSCall, err)
+	}
+	defer conn.Close()
+	return use(kmsClient{api: kmsapi.NewKeyManagementServiceClient(conn), timeout: k.timeout})
+}
+
+// call runs one call to the plugin with a timeout, and shortens the plugin's error text.
+func (c kmsClient) call(ctx context.Context, what string, do func(context.Context) error) error {
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	err := do(limited)
+	if err == nil {
+		return nil
+	}
+	if ctxErr := ctx.Err(); ctxErr != nil {
+		return fmt.Errorf("%s: %w: %w", what, errKMSCall, ctxErr)
+	}
+	if limited.Err() != nil {
+		return fmt.Errorf("%s: %w: no answer within %v: %w", what, errKMSCall, c.timeout, limited.Err())
+	}
+	s := status.Convert(err)
+	kind := errKMSRefused
+	if s.Code() == codes.Unavailable || s.Code() == codes.DeadlineExceeded {
+		kind = errKMSCall
+	}
+	return fmt.Errorf("%s: %w: %v: %s", what, kind, s.Code(), quote(s.Message()))
+}
+
+// quote quotes and shortens a plugin's text.
+func quote(text string) string {
+	const maxBytes = 200
+	if len(text) > maxBytes {
+		text = text[:maxBytes]
+	}
+	return fmt.Sprintf("%q", text)
+}
+
+// status returns the plugin's status, which includes its current key ID. It fails if the plugin is unhealthy.
+func (c kmsClient) status(ctx context.Context) (answer *kmsapi.StatusResponse, err error) {
+	err = c.call(ctx, "status", func(ctx context.Context) (err error) {
+		answer, err = c.api.Status(ctx, &kmsapi.StatusRequest{})
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case answer.GetVersion() != "v2" && answer.GetVersion() != "v2beta1":
+		return nil, fmt.Errorf("%w: version %s, expected v2", errKMSAnswer, quote(answer.GetVersion()))
+	case answer.GetHealthz() != "ok":
+		return nil, fmt.Errorf("%w: %s", errKMSHealth, quote(answer.GetHealthz()))
+	}
+	if err := checkKeyID(answer.GetKeyId()); err != nil {
+		return nil, fmt.Errorf("%w: status: %w", errKMSAnswer, err)
+	}
+	return answer, nil
+}
+
+func (c kmsClient) encrypt(ctx context.Context, request *kmsapi.EncryptRequest) (answer *kmsapi.EncryptResponse, err error) {
+	err = c.call(ctx, "encrypt", func(ctx context.Context) (err error) {
+		answer, err = c.api.Encrypt(ctx, request)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := checkEncrypted(answer.GetCiphertext(), answer.GetKeyId(), answer.GetAnnotations()); err != nil {
+		return nil, fmt.Errorf("%w: %w", errKMSAnswer, err)
+	}
+	return answer, nil
+}
+
+// decrypt asks the plugin to decrypt the random key that protects the root key. The caller clears the result.
+func (c kmsClient) decrypt(ctx context.Context, request *kmsapi.DecryptRequest) ([]byte, error) {
+	var answer *kmsapi.DecryptResponse
+	err := c.call(ctx, "decrypt", func(ctx context.Context) (err error) {
+		answer, err = c.api.Decrypt(ctx, request)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if n := len(answer.GetPlaintext()); n != KeySize {
+		clear(answer.GetPlaintext())
+		return nil, fmt.Errorf("%w: key of %d bytes, expected %d", errKMSAnswer, n, KeySize)
+	}
+	return answer.GetPlaintext(), nil
+}
+
+// These limits in bytes come from the comments in k8s.io/kms/apis/v2/api.proto.
+const (
+	kmsMaxCiphertext  = 1 << 10
+	kmsMaxKeyID       = 1 << 10
+	kmsMaxAnnotations = 32 << 10 // This limit counts names and values together.
+)
+
+// kmsEnvelope is a root key that was wrapped through a KMS plugin. Ciphertext is a random key that the plugin encrypted, and
+// the plugin needs KeyID and Annotations to decrypt it. Sealed is the root key, encrypted with that random key.
+type kmsEnvelope struct {
+	Version     int               `json:"version"`
+	Ciphertext  []byte            `json:"ciphertext"`
+	KeyID       string            `json:"keyId"`
+	Annotations map[string][]byte `json:"annotations,omitempty"`
+	Sealed      []byte            `json:"sealed"`
+}
+
+const (
+	kmsEnvelopeVersion = 1
+	kmsMaxEnvelope     = 64 << 10
+)
+
+func (e kmsEnvelope) request() *kmsapi.DecryptRequest {
+	return &kmsapi.DecryptRequest{Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString()}
+}
+
+// bind returns the additional authenticated data for Sealed: the caller's data plus all other fields of the envelope. So
+// parts of two envelopes cannot be combined.
+func (e kmsEnvelope) bind(to []byte) []byte {
+	e.Sealed = nil
+	head, _ := json.Marshal(e) //nolint:errchkjson // bytes and strings; map keys are sorted
+	return additional("keysteward kms envelope", string(to), string(head))
+}
+
+func (e kmsEnvelope) encode() ([]byte, error) {
+	b, err := json.Marshal(e)
+	if err != nil {
+		return nil, fmt.Errorf("encode envelope: %w", err)
+	}
+	return b, nil
+}
+
+func decodeEnvelope(b []byte) (kmsEnvelope, error) {
+	var e kmsEnvelope
+	if len(b) > kmsMaxEnvelope {
+		return e, fmt.Errorf("envelope of %d bytes: %w", len(b), ErrOpen)
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&e); err != nil {
+		return e, fmt.Errorf("envelope: %w: %w", ErrOpen, err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return e, fmt.Errorf("data after the envelope: %w", ErrOpen)
+	}
+	if e.Version != kmsEnvelopeVersion {
+		return e, fmt.Errorf("envelope of version %d, this program supports %d: %w", e.Version, kmsEnvelopeVersion, ErrOpen)
+	}
+	if err := checkEncrypted(e.Ciphertext, e.KeyID, e.Annotations); err != nil {
+		return e, fmt.Errorf("envelope: %w: %w", ErrOpen, err)
+	}
+	return e, nil
+}
+
+// checkEncrypted checks the result of a plugin's encryption against the limits of the KMS protocol.
+func checkEncrypted(ciphertext []byte, keyID string, annotations map[string][]byte) error {
+	if len(ciphertext) == 0 || len(ciphertext) > kmsMaxCiphertext {
+		return fmt.Errorf("ciphertext of %d bytes, expected 1 to %d", len(ciphertext), kmsMaxCiphertext)
+	}
+	if err := checkKeyID(keyID); err != nil {
+		return err
+	}
+	size := 0
+	for name, value := range annotations {
+		if !isFQDN(name) {
+			return errors.New("annotation name is not a fully qualified domain name")
+		}
+		size += len(name) + len(value)
+	}
+	if size > kmsMaxAnnotations {
+		return fmt.Errorf("annotations of %d bytes, expected at most %d", size, kmsMaxAnnotations)
+	}
+	return nil
+}
+
+func checkKeyID(keyID string) error {
+	if keyID == "" || len(keyID) > kmsMaxKeyID {
+		return fmt.Errorf("key ID of %d bytes, expected 1 to %d", len(keyID), kmsMaxKeyID)
+	}
+	return nil
+}
+
+var fqdn = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)+$`)
+
+// isFQDN reports whether Kubernetes accepts the name as a fully qualified domain name: it follows RFC 1123, has at least two
+// labels, and may end with a dot.
+func isFQDN(name string) bool {
+	name = strings.TrimSuffix(name, ".")
+	return len(name) <= 253 && fqdn.MatchString(name)
 }

@@ -2,8 +2,14 @@ package schedule
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"path"
+	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/node/backup"
 )
@@ -50,4 +56,113 @@ func matching(all []Entry, wanted func(lineage string) bool) []Entry {
 	}
 	sortNewestFirst(list)
 	return list
+}
+
+// concurrentReads is how many manifests are read at a time, to hide the latency of a bucket.
+const concurrentReads = 8
+
+// File is a stored backup with its manifest. The manifest's authenticity has not been verified.
+type File struct {
+	Entry
+	Manifest backup.Manifest
+	// Err says why the manifest could not be read.
+	Err error
+}
+
+// AllClusters selects the backups of every cluster in [Files].
+const AllClusters = ""
+
+// Files reads the manifests of a cluster's backups, including the backups from before a restore. The newest comes first.
+func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
+	all, err := store.List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list backups in %s: %w", store, err)
+	}
+	list := matching(all, func(lineage string) bool {
+		return clusterID == AllClusters || lineage == clusterID || strings.HasPrefix(lineage, clusterID+".")
+	})
+	files := make([]File, len(list))
+	var reading errgroup.Group
+	reading.SetLimit(concurrentReads)
+	for i, e := range list {
+		reading.Go(func() error {
+			manifest, err := manifestOf(ctx, store, e.Name)
+			files[i] = File{e, manifest, err}
+			return nil
+		})
+	}
+	return files, reading.Wait()
+}
+
+func manifestOf(ctx context.Context, store Store, name string) (backup.Manifest, error) {
+	if err := ctx.Err(); err != nil {
+		return backup.Manifest{}, err
+	}
+	in, err := store.Open(ctx, name)
+	if err != nil {
+		return backup.Manifest{}, err
+	}
+	defer func() { _ = in.Close() }()
+	h, err := backup.ReadHeader(in)
+	if err != nil {
+		return backup.Manifest{}, store.Reason(err)
+	}
+	return h.Manifest, nil
+}
+
+// ErrRead says that a stored backup cannot be read. Every error from the reader that [Read] returns wraps both ErrRead and the
+// cause.
+var ErrRead = errors.New("cannot read backup")
+
+// Read returns the content of a stored backup. The argument stall is a timeout: the reader fails if the store delivers nothing
+// for that long. A network folder that hangs would otherwise block its caller forever, and with it every later restore. The
+// caller closes the reader.
+func Read(ctx context.Context, store Store, name string, stall time.Duration) io.ReadCloser {
+	in, out := io.Pipe()
+	fail := func(reason error) {
+		_ = out.CloseWithError(fmt.Errorf("%w %.200q from %s: %w", ErrRead, name, store, reason))
+	}
+	if _, _, valid := backup.ParseName(name); !valid || name != path.Base(name) {
+		fail(fmt.Errorf("%w: this is not the name of a scheduled backup", ErrMissing))
+		return in
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	watchdog := time.AfterFunc(stall, func() {
+		fail(fmt.Errorf("%w: no data for %v", ErrAway, stall))
+		cancel()
+	})
+	go func() {
+		defer cancel()
+		defer watchdog.Stop()
+		if err := copyFrom(ctx, store, name, progressWriter{out, func() { watchdog.Reset(stall) }}); err != nil {
+			fail(err)
+			return
+		}
+		_ = out.Close()
+	}()
+	return in
+}
+
+func copyFrom(ctx context.Context, store Store, name string, out io.Writer) error {
+	file, err := store.Open(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	if _, err := io.Copy(out, file); err != nil {
+		return store.Reason(err)
+	}
+	return nil
+}
+
+// progressWriter reports each write.
+type progressWriter struct {
+	out    io.Writer
+	report func()
+}
+
+// Write implements io.Writer.
+func (w progressWriter) Write(p []byte) (int, error) {
+	defer w.report()
+	return w.out.Write(p)
 }

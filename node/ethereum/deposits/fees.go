@@ -1,6 +1,7 @@
 package deposits
 
 import (
+	"cmp"
 	"fmt"
 	"math/big"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -106,4 +108,15 @@ func estimate(cfg Config, pay payment, result *quantity) rpc.BatchElem {
 		"from": cfg.Funding.Address(), "to": pay.to,
 		"value": (*hexutil.Big)(pay.wei), "input": hexutil.Bytes(pay.input),
 	}}}
+}
+
+// MaxFee returns MaxFeeWei or its default.
+func (c Config) MaxFee() uint64 { return cmp.Or(c.MaxFeeWei, DefaultMaxFeeGwei*params.GWei) }
+
+// KeyCost estimates the balance in wei that one more deposit needs at the given gas price in wei. Like the fees of a real
+// deposit, the estimate allows the base fee to double.
+func (c Config) KeyCost(gasPrice *big.Int) *big.Int {
+	fee := minBig(new(big.Int).Lsh(gasPrice, 1), new(big.Int).SetUint64(c.MaxFee()))
+	wei := new(big.Int).Mul(fee, big.NewInt(gasLimit))
+	return wei.Add(wei, chain.GweiToWei(c.AmountGwei))
 }

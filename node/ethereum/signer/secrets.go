@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/harden"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Keys provides the secrets of validator keys. Package node/ethereum/keys implements it.
@@ -107,4 +110,77 @@ func (s *secrets) clear() {
 	defer s.mu.Unlock()
 	clear(s.places)
 	s.memory.free()
+}
+
+const (
+	secretLength    = 32
+	secretsPerBlock = 2048 // A block has 64 KiB.
+)
+
+// lockedMemory stores secrets side by side in memory blocks that [harden.NewPages] allocates.
+type lockedMemory struct {
+	blocks [][]byte
+	used   uint32
+}
+
+// add stores a copy of the secret and returns its position.
+func (m *lockedMemory) add(secret []byte) uint32 {
+	if m.used == uint32(len(m.blocks))*secretsPerBlock { //nolint:gosec // far below 2^32 keys
+		m.blocks = append(m.blocks, harden.NewPages(secretLength*secretsPerBlock))
+	}
+	place := m.used
+	m.used++
+	copy(m.at(place), secret)
+	return place
+}
+
+func (m *lockedMemory) at(place uint32) []byte {
+	from := place % secretsPerBlock * secretLength
+	return m.blocks[place/secretsPerBlock][from : from+secretLength]
+}
+
+func (m *lockedMemory) free() {
+	for _, block := range m.blocks {
+		harden.FreePages(block)
+	}
+	*m = lockedMemory{}
+}
+
+// prepareEvery is the shortest time between two searches for new keys.
+const prepareEvery = 200 * time.Millisecond
+
+// prepare runs in the background until the context ends. It loads the secrets of all keys that pods use through the signer.
+// A request does not wait for prepare: it loads a missing secret itself.
+func (s *Signer) prepare(ctx context.Context) {
+	for {
+		view := s.node.View()
+		pause := max(prepareEvery, s.shares.Update())
+		if _, sealed := s.secrets.keys.Sealed(); !sealed {
+			s.loadAll(ctx, view)
+		}
+		if !view.WatchSigner().Wait(ctx.Done()) {
+			return
+		}
+		// Wait before scanning the keys again, so that a burst of state changes causes only one scan.
+		if sleep.For(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
+	for h := range s.shares.Holdings(view) {
+		if !h.Remote {
+			continue
+		}
+		for _, key := range h.Keys {
+			if ctx.Err() != nil {
+				return
+			}
+			if pubkey := validator.PublicKey(key); !s.secrets.has(pubkey) {
+				// Ignore errors. A signing request for this key tries to load the secret again, and reports the failure.
+				_ = s.secrets.load(ctx, view, pubkey)
+			}
+		}
+	}
 }

@@ -1,6 +1,9 @@
 package kubeconfig
 
 import (
+	"crypto/x509"
+	"encoding/pem"
+
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -78,4 +81,79 @@ func canonical(public Public, secret *credential) ([]byte, error) {
 // cluster returns the public part as an entry of a kubeconfig.
 func (p Public) cluster() *clientcmdapi.Cluster {
 	return &clientcmdapi.Cluster{Server: p.Server, TLSServerName: p.TLSServerName, CertificateAuthorityData: p.CA}
+}
+
+// ParseAddress reads only the cluster's address and CA from a kubeconfig, in any format that [Parse] accepts. It is used for
+// clusters that Keysteward does not connect to itself. Credentials are optional and are discarded.
+func ParseAddress(data []byte) (Cluster, error) {
+	text, err := Decode(data)
+	if err != nil {
+		return Cluster{}, err
+	}
+	defer clear(text)
+	config, err := Load(text)
+	if err != nil {
+		return Cluster{}, err
+	}
+	config.AuthInfos = make(map[string]*clientcmdapi.AuthInfo)
+	for _, context := range config.Contexts {
+		config.AuthInfos[context.AuthInfo] = &clientcmdapi.AuthInfo{}
+	}
+	cluster, _, err := Current(config, "kubectl config use-context NAME")
+	if err != nil {
+		return Cluster{}, err
+	}
+	DecodePEM(&cluster.CertificateAuthorityData)
+	public, err := readCluster(cluster)
+	if err != nil {
+		return Cluster{}, err
+	}
+	none := &credential{}
+	none.canonical, err = canonical(public, none)
+	return Cluster{Public: public, secret: &none}, err
+}
+
+// Refused says why a kubeconfig is rejected. It never contains secrets.
+type Refused struct {
+	// Field is the rejected field, such as "user.exec". It is empty if the file as a whole is rejected.
+	Field string
+	// Reason says what is wrong and how to fix it.
+	Reason string
+}
+
+// Error returns the field and the reason.
+func (r *Refused) Error() string {
+	if r.Field == "" {
+		return "kubeconfig rejected: " + r.Reason
+	}
+	return "kubeconfig rejected: " + r.Field + ": " + r.Reason
+}
+
+func refuse(field, reason string) error { return &Refused{Field: field, Reason: reason} }
+
+const certificateBlock = "CERTIFICATE"
+
+// certificates extracts the certificates from a PEM field. Any other PEM block is an error, unless the parameter others is
+// true. Pass true for a field in which some programs store the key together with the certificate.
+func certificates(field string, data []byte, others bool) (text []byte, first *x509.Certificate, err error) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != certificateBlock {
+			if others {
+				continue
+			}
+			return nil, nil, refuse(field, "must contain only CA certificates")
+		}
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, nil, refuse(field, "cannot parse a certificate")
+		}
+		if first == nil {
+			first = certificate
+		}
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: block.Bytes})...)
+	}
+	if first == nil {
+		return nil, nil, refuse(field, "must be base64 of a PEM certificate")
+	}
+	return text, first, nil
 }

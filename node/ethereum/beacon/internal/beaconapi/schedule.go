@@ -177,3 +177,14 @@ func (s *Schedule) SlotMs(epoch uint64) uint64 {
 	// A custom network may set only the older constant, and leave the newer one at its default.
 	return cmp.Or(1000*s.Value("SECONDS_PER_SLOT", epoch), ms)
 }
+
+// ForkAfterGloas returns the first past or scheduled fork that is not Gloas or one of its predecessors.
+func (s *Schedule) ForkAfterGloas() (fork ScheduledFork, exists bool) {
+	upToGloas := KnownForks[:slices.Index(KnownForks, Gloas)+1]
+	for _, f := range s.Forks {
+		if !slices.Contains(upToGloas, f.name) {
+			return f, true
+		}
+	}
+	return fork, false
+}
