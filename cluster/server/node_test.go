@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/node/test/porttest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 const patience = 30 * time.Second
@@ -90,4 +92,19 @@ func TestNodeWithoutFreeDiskIsNotReady(t *testing.T) {
 	requireReady(t, url, http.StatusServiceUnavailable, `"low":true`)
 	off, _, _ := running(t, "--min-free-disk", "0")
 	requireReady(t, off, http.StatusOK, "")
+}
+
+func TestShutdownAbandonsWhatHangs(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		own := errors.New("its own error")
+		release := make(chan struct{})
+		require.ErrorIs(t, within(time.Minute, func() error { <-time.After(time.Second); return own }), own)
+		begin := time.Now()
+		err := within(time.Minute, func() error { <-release; return nil })
+		require.ErrorIs(t, err, errStillRunning)
+		require.ErrorContains(t, err, "TestShutdownAbandonsWhatHangs", "the error contains the stacks")
+		require.Equal(t, time.Minute, time.Since(begin))
+		close(release)
+	})
 }

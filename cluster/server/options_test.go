@@ -3,14 +3,17 @@ package server
 import (
 	"bytes"
 	"context"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
@@ -381,4 +384,95 @@ func TestBeaconAPICanBeRepeated(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(list.urls(), " "))
 	}
+}
+
+// secretive matches names of flags that can take a secret.
+var secretive = regexp.MustCompile(`password|passphrase|token|secret|mnemonic|seed|words|keystore|private|key`)
+
+// notSecret are flags with such names that take no secret. All users of a machine can read its
+// command lines.
+var notSecret = map[string]string{
+	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file",
+	"tls-key": "file", "token-hashes": "file", "token-hint": "a public text", "pod-token-audience": "a public name",
+	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers", "spare-keys": "number", "keys": "number",
+	"seed-unused-before-start-block": "switch", "keymanager-url": "an address", "key": "a public key",
+}
+
+func TestNoFlagTakesASecret(t *testing.T) {
+	t.Parallel()
+	root := cli.New("test")
+	AddCommands(root, "test")
+	seen := 0
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		check := func(f *pflag.Flag) {
+			seen++
+			if secretive.MatchString(f.Name) && !strings.HasSuffix(f.Name, "-file") && f.Value.Type() != "bool" {
+				require.Contains(t, notSecret, f.Name, "%s --%s", cmd.CommandPath(), f.Name)
+			}
+		}
+		cmd.LocalFlags().VisitAll(check)
+		cmd.PersistentFlags().VisitAll(check)
+		for _, child := range cmd.Commands() {
+			walk(child)
+		}
+	}
+	walk(root)
+	require.Greater(t, seen, 50)
+}
+
+// logOfFailedStart returns the log of a server that lacks its required flags. It replaces os.Stderr meanwhile.
+func logOfFailedStart(t *testing.T) string {
+	t.Helper()
+	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer file.Close()
+	stderr := os.Stderr
+	os.Stderr = file
+	defer func() { os.Stderr = stderr }()
+	code, text := runServer(t, []string{"server"})
+	require.Equal(t, cli.ExitUsage, code)
+	require.Contains(t, text, "--data-dir is required")
+	log, err := os.ReadFile(file.Name())
+	require.NoError(t, err)
+	return string(log)
+}
+
+func TestUnknownVariablesAreNamedWithoutTheirValues(t *testing.T) {
+	nearest := map[string]string{
+		"KEYSTEWARD_MAX_DEPOSIT_PER_DAY": "KEYSTEWARD_MAX_DEPOSITS_PER_DAY",
+		"KEYSTEWARD_MAX_EXITS":           "KEYSTEWARD_MAX_EXITS_PER_DAY",
+		"KEYSTEWARD_MAX_KEYS":            "KEYSTEWARD_MAX_KEYS_PER_POD",
+		"KEYSTEWARD_AUDIT_LOG":           "KEYSTEWARD_AUDIT_FILE",
+		"KEYSTEWARD_SIGNER_PORT":         "KEYSTEWARD_SIGNER_ADDR",
+		"keysteward_data-dir":            "KEYSTEWARD_DATA_DIR",
+	}
+	for name := range nearest {
+		t.Setenv(name, "geheim")
+	}
+	t.Setenv("KEYSTEWARD_SEAL: geheim", "")
+	nearest["KEYSTEWARD_SEAL"] = "KEYSTEWARD_SEAL"
+	log := logOfFailedStart(t)
+	for name, want := range nearest {
+		require.Contains(t, log, "variable="+name+" nearest="+want+"\n")
+	}
+	require.NotContains(t, log, "geheim")
+}
+
+func TestVariablesOfKubernetesAndOfAllCommandsAreKnown(t *testing.T) { //nolint:paralleltest // it sets variables
+	for _, service := range []string{"KEYSTEWARD_", "KEYSTEWARD_LEADER_"} {
+		for _, name := range strings.Fields("SERVICE_HOST SERVICE_PORT SERVICE_PORT_API PORT PORT_8200_TCP PORT_8200_TCP_ADDR") {
+			t.Setenv(service+name, "tcp://127.0.0.1:8200")
+		}
+	}
+	variable := regexp.MustCompile(`KEYSTEWARD_[A-Z0-9_]+`)
+	texts := documentation(t)
+	delete(texts, "CHANGELOG.md") // It may quote a mistake.
+	maps.Copy(texts, messages(t))
+	for _, text := range texts {
+		for _, name := range variable.FindAllString(text, -1) {
+			t.Setenv(name, "")
+		}
+	}
+	require.Empty(t, logOfFailedStart(t))
 }
