@@ -38,7 +38,7 @@ type cloudBench struct {
 // measureClouds starts a Kubernetes that signs certificates: one at a time, alternating with
 // the bare program, then for o.clouds clouds concurrently.
 func (c *localCluster) measureClouds(ctx context.Context, o options) (figures []figure, err error) {
-	k, err := local.StartKubernetes(ctx, o.kubernetes, filepath.Join(c.dir, "kubernetes"))
+	k, err := local.StartKubernetes(ctx, o.kubernetes, filepath.Join(c.Dir, "kubernetes"))
 	if err != nil {
 		return nil, err
 	}

@@ -3,8 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,45 +13,25 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/await"
-	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/test/internal/launcher"
 )
 
 // localCluster is a cluster that keysteward-local runs.
 type localCluster struct {
-	bin, dir string
-	cmd      *exec.Cmd
-	output   *bytes.Buffer
-
+	*launcher.Cluster
 	jsonClient
+
+	bin string
 }
 
 // jsonClient calls HTTP APIs; the token may be empty.
 type jsonClient struct {
 	token string
 	http  *http.Client
-}
-
-// clusterFile is the part of cluster.json that is needed here.
-type clusterFile struct {
-	Nodes []struct {
-		ID  string `json:"id"`
-		API string `json:"api"`
-		PID int    `json:"pid"`
-
-		Signer string `json:"signer"`
-	} `json:"nodes"`
-	Beacon duties.Chain `json:"beacon"`
-	Chain  struct {
-		RPC             string `json:"rpc"`
-		DepositContract string `json:"depositContract"`
-	} `json:"chain"`
-	AdminTokenFile string `json:"adminTokenFile"`
-	CAFile         string `json:"caFile"`
 }
 
 const startTimeout = 90 * time.Second
@@ -66,91 +44,55 @@ func startCluster(ctx context.Context, bin, dir string, flags ...string) (*local
 }
 
 func startClusterWith(ctx context.Context, bin, dir string, secure bool, flags ...string) (*localCluster, error) {
-	roots := x509.NewCertPool()
-	c := &localCluster{bin: bin, dir: dir, output: &bytes.Buffer{}, jsonClient: jsonClient{http: &http.Client{
-		Timeout:   5 * time.Second,
-		Transport: &http.Transport{MaxIdleConnsPerHost: 512, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}},
-		CheckRedirect: func(*http.Request, []*http.Request) error {
-			return http.ErrUseLastResponse
-		},
-	}}}
-	args := []string{
-		"--dir", dir, "--nodes", "3", "--api-port", "0", "--raft-port", "0", "--chain-port", "0",
+	ownFlags := []string{
+		"--nodes", "3",
 		"--tls=" + strconv.FormatBool(secure),
 		"--funding-eth", "1000000", // funds a second account, for measureDirect
 		"--node-flag=--audit-file=", // the server's default; the state has these records anyway
 	}
-	for _, flag := range flags {
-		args = append(args, "--node-flag="+flag)
-	}
-	c.cmd = exec.Command(filepath.Join(bin, "keysteward-local"), args...) //nolint:gosec,noctx // our own binary, stopped by its own signal
-	c.cmd.Stdout = c.output
-	c.cmd.Stderr = c.output
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := c.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start cluster: %w", err)
-	}
-	err := poll(ctx, startTimeout, func() bool {
-		f, err := c.file()
-		if err != nil {
-			return false
-		}
-		if ca, err := os.ReadFile(f.CAFile); err == nil {
-			roots.AppendCertsFromPEM(ca)
-		}
-		token, err := os.ReadFile(f.AdminTokenFile)
-		c.token = strings.TrimSpace(string(token))
-		return err == nil && c.allReady(ctx, f)
+	var output bytes.Buffer
+	running, err := launcher.Start(ctx, launcher.Config{
+		Program:         filepath.Join(bin, "keysteward-local"),
+		Dir:             dir,
+		Flags:           append(ownFlags, launcher.NodeFlags(flags...)...),
+		Output:          &output,
+		OwnProcessGroup: true,
 	})
 	if err != nil {
-		c.stop()
-		return nil, fmt.Errorf("start cluster: %w\n%s", err, c.output)
+		return nil, fmt.Errorf("%w\n%s", err, &output)
+	}
+	c := &localCluster{Cluster: running, bin: bin}
+	if err := c.connect(ctx); err != nil {
+		c.Stop()
+		return nil, fmt.Errorf("connect to the cluster: %w\n%s", err, &output)
 	}
 	return c, nil
 }
 
-func (c *localCluster) stop() {
-	_ = c.cmd.Process.Signal(syscall.SIGTERM)
-	_ = c.cmd.Wait()
-}
-
-func (c *localCluster) file() (clusterFile, error) {
-	var f clusterFile
-	b, err := os.ReadFile(filepath.Join(c.dir, "cluster.json"))
+// connect creates the HTTP client, and waits until all nodes are ready.
+func (c *localCluster) connect(ctx context.Context) error {
+	trust, err := c.TLSConfig()
 	if err != nil {
-		return f, fmt.Errorf("cluster file: %w", err)
+		return err
 	}
-	if err := json.Unmarshal(b, &f); err != nil {
-		return f, fmt.Errorf("cluster file: %w", err)
+	c.token = c.AdminToken
+	c.http = &http.Client{
+		Timeout:   5 * time.Second,
+		Transport: &http.Transport{MaxIdleConnsPerHost: 512, TLSClientConfig: trust},
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
-	return f, nil
-}
-
-// servers returns the API URLs of all nodes.
-func (f clusterFile) servers() []string {
-	urls := make([]string, len(f.Nodes))
-	for i, n := range f.Nodes {
-		urls[i] = n.API
-	}
-	return urls
-}
-
-// signers returns the URLs of the remote signers of all nodes.
-func (f clusterFile) signers() []string {
-	urls := make([]string, len(f.Nodes))
-	for i, n := range f.Nodes {
-		urls[i] = n.Signer
-	}
-	return urls
+	return poll(ctx, startTimeout, func() bool { return c.allReady(ctx, c.File) })
 }
 
 // command prepares a client command that runs as an admin.
 func (c *localCluster) command(ctx context.Context, args ...string) (*exec.Cmd, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return nil, err
 	}
-	args = append(args, "--server", strings.Join(f.servers(), ","), "--token-file", f.AdminTokenFile)
+	args = append(args, "--server", strings.Join(f.Servers(), ","), "--token-file", f.AdminTokenFile)
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "keysteward"), args...) //nolint:gosec // our own binary
 	cmd.Stderr = os.Stderr
 	return cmd, nil
@@ -170,7 +112,7 @@ func (c *localCluster) keysteward(ctx context.Context, args ...string) (out []by
 	return out, time.Since(start), nil
 }
 
-func (c *localCluster) allReady(ctx context.Context, f clusterFile) bool {
+func (c *localCluster) allReady(ctx context.Context, f launcher.File) bool {
 	for _, n := range f.Nodes {
 		if status, _ := c.call(ctx, http.MethodGet, n.API+"/readyz", nil, nil); status != http.StatusOK {
 			return false
@@ -187,7 +129,7 @@ func (c *localCluster) allReady(ctx context.Context, f clusterFile) bool {
 
 // leader returns the API URL and process ID of the leader.
 func (c *localCluster) leader(ctx context.Context) (target, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return target{}, err
 	}
@@ -207,7 +149,7 @@ func (c *localCluster) leader(ctx context.Context) (target, error) {
 
 // termOfAll returns the highest term of the nodes. It fails if one of them has stopped.
 func (c *localCluster) termOfAll(ctx context.Context) (term int64, err error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return 0, err
 	}

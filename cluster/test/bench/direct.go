@@ -33,7 +33,7 @@ const (
 // measureDirect sends deposits to the same chain without a cluster, as the baseline for the
 // cluster's rate. All are signed before the measurement; maxInFlight is the same.
 func (c *localCluster) measureDirect(ctx context.Context, keys int) ([]figure, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func directRatio(figures []figure) figure {
 
 // faucet returns the funded account of the local chain that the cluster does not use.
 func (c *localCluster) faucet() (*keystore.Key, error) {
-	dir := filepath.Join(c.dir, "faucet")
+	dir := filepath.Join(c.Dir, "faucet")
 	raw, err := os.ReadFile(filepath.Join(dir, "keystore.json"))
 	if err != nil {
 		return nil, fmt.Errorf("faucet: %w", err)

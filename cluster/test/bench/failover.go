@@ -41,7 +41,7 @@ func (c *localCluster) failovers(ctx context.Context, runs int) ([]time.Duration
 			return nil, err
 		}
 		took = append(took, d)
-		if err := c.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := c.RestartStopped(); err != nil {
 			return nil, fmt.Errorf("restart node: %w", err)
 		}
 	}
@@ -49,7 +49,7 @@ func (c *localCluster) failovers(ctx context.Context, runs int) ([]time.Duration
 }
 
 func (c *localCluster) failover(ctx context.Context) (time.Duration, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)
 
 // liveHeap returns the largest live heap of a node in bytes.
 func (c *localCluster) liveHeap(ctx context.Context) (float64, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return 0, err
 	}

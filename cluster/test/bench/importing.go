@@ -22,8 +22,8 @@ var errImport = errors.New("some keys were not imported")
 // measureImport measures the import of PBKDF2 keystores with one password: with a salt for each, and with one salt for all.
 // Creating them takes about as long and is not measured.
 func (c *localCluster) measureImport(ctx context.Context, keys int) ([]figure, error) {
-	separate := filepath.Join(c.dir, "import")
-	shared := filepath.Join(c.dir, "import-one-salt")
+	separate := filepath.Join(c.Dir, "import")
+	shared := filepath.Join(c.Dir, "import-one-salt")
 	if err := errors.Join(makeKeystores(ctx, separate, keys), makeKeystoresWithOneSalt(ctx, shared, keys)); err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func (l keystoreLoad) pod(round int) string {
 func (c *localCluster) allocateArgs(load keystoreLoad, pod string) []string {
 	return []string{
 		"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid", "--keys", strconv.Itoa(load.keys),
-		"--layout", string(load.layout), "--kdf", string(load.kdf), "--out", filepath.Join(c.dir, pod),
+		"--layout", string(load.layout), "--kdf", string(load.kdf), "--out", filepath.Join(c.Dir, pod),
 	}
 }
 

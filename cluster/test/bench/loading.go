@@ -56,7 +56,7 @@ func (c *localCluster) measureStarts(ctx context.Context, lodestar string, load 
 		if err != nil {
 			return nil, err
 		}
-		loaded, err := loadInLodestar(ctx, lodestar, filepath.Join(c.dir, pod), load.keys)
+		loaded, err := loadInLodestar(ctx, lodestar, filepath.Join(c.Dir, pod), load.keys)
 		if err != nil {
 			return nil, err
 		}

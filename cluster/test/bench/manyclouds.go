@@ -41,7 +41,7 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	m := &manyClouds{cloudBench: cloudBench{localCluster: c}}
 	m.leader, err = c.leader(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	}
 	for i := range b.apiServers {
 		name := "k" + strconv.Itoa(i)
-		k, failed := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(c.dir, name))
+		k, failed := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(c.Dir, name))
 		if failed != nil {
 			return failed
 		}

@@ -36,7 +36,7 @@ func measurePage(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	p := &pageBench{localCluster: c}
 	p.api, err = c.apiClient(ctx)
 	if err != nil {

@@ -53,7 +53,7 @@ func measurePods(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	p := &podBench{localCluster: c}
 	p.kubernetes, err = kubernetesClient(k.Kubeconfig)
 	if err != nil {

@@ -31,11 +31,11 @@ type rollingLoad struct {
 // measureRolling restarts the nodes one after the other, as a StatefulSet does: the next one
 // when the last one is ready.
 func (c *localCluster) measureRolling(ctx context.Context) ([]figure, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return nil, err
 	}
-	load, stop, err := c.startRolling(ctx, f.servers())
+	load, stop, err := c.startRolling(ctx, f.Servers())
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (c *localCluster) rollAll(ctx context.Context) (took []time.Duration, err e
 
 // restart stops a node with SIGTERM, as Kubernetes does, and returns when it is ready again.
 func (c *localCluster) restart(ctx context.Context, i int) error {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return err
 	}
@@ -142,12 +142,12 @@ func (c *localCluster) restart(ctx context.Context, i int) error {
 	if err := poll(ctx, rejoinTimeout, func() bool { return syscall.Kill(pid, 0) != nil }); err != nil {
 		return fmt.Errorf("node did not stop: %w", err)
 	}
-	if err := c.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+	if err := c.RestartStopped(); err != nil {
 		return fmt.Errorf("restart node: %w", err)
 	}
 	return poll(ctx, rejoinTimeout, func() bool {
 		var ready wire.Readiness
-		now, err := c.file()
+		now, err := c.ReadFile()
 		if err != nil || now.Nodes[i].PID == pid {
 			return false
 		}

@@ -156,7 +156,7 @@ func (b *bench) withCluster(ctx context.Context, measure func(*localCluster) ([]
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	return b.add(measure(c))
 }
 

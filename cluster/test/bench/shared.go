@@ -65,18 +65,18 @@ func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	api, err := c.apiClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer api.Close()
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return err
 	}
 	pods := &sharedPods{
-		keysteward: filepath.Join(b.bin, "keysteward"), tokenDir: c.dir, signers: f.signers(), caFile: f.CAFile, api: api, chain: f.Beacon,
+		keysteward: filepath.Join(b.bin, "keysteward"), tokenDir: c.Dir, signers: f.Signers(), caFile: f.CAFile, api: api, chain: f.Beacon,
 		maxKeys: 5 * b.sharedKeys / (2 * b.sharedPods), firstSlot: never, polls: jsonClient{http: &http.Client{Transport: &http.Transport{}}},
 	}
 	pods.chain.GenesisTime = genesis
@@ -139,7 +139,7 @@ func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, er
 	if err := sleep.For(ctx, 2*mainnetSlot); err != nil {
 		return nil, err
 	}
-	if err := s.cluster.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+	if err := s.cluster.RestartStopped(); err != nil {
 		return nil, fmt.Errorf("restart the former leader: %w", err)
 	}
 	if err := poll(ctx, startTimeout, func() bool { return s.cluster.caughtUp(ctx) }); err != nil {

@@ -44,7 +44,7 @@ func withShortEpochs(ctx context.Context, b *bench, name string, loadTime time.D
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	secrets, err := makeSecrets(b.signingKeys)
 	if err != nil {
 		return err

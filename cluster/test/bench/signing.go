@@ -62,7 +62,7 @@ func measureDuties(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	defer c.stop()
+	defer c.Stop()
 	s := &signingBench{bench: b, cluster: c}
 	secrets, err := makeSecrets(b.signingKeys)
 	if err != nil {
@@ -106,11 +106,11 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	if err := importFree(ctx, s.api, secrets); err != nil {
 		return nil, fmt.Errorf("import keys: %w", err)
 	}
-	f, err := s.cluster.file()
+	f, err := s.cluster.ReadFile()
 	if err != nil {
 		return nil, err
 	}
-	s.validatorPods = &validatorPods{keysteward: filepath.Join(s.bin, "keysteward"), tokenDir: s.dir, signers: f.signers(), caFile: f.CAFile}
+	s.validatorPods = &validatorPods{keysteward: filepath.Join(s.bin, "keysteward"), tokenDir: s.dir, signers: f.Signers(), caFile: f.CAFile}
 	first, err := s.start(ctx, k, s.api, f.Beacon, s.signingKeys, signingPods)
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 			_, _, err := s.api.Allocate(ctx, s.request, 0)
 			return err
 		})
-		if err := errors.Join(all.Wait(), s.cluster.cmd.Process.Signal(syscall.SIGHUP)); err != nil {
+		if err := errors.Join(all.Wait(), s.cluster.RestartStopped()); err != nil {
 			return nil, fmt.Errorf("after the leader was killed: %w", err)
 		}
 	}
@@ -206,7 +206,7 @@ func (s *signingBench) starts(ctx context.Context) ([]figure, error) {
 
 // restartAll kills all nodes at once and starts them again.
 func (c *localCluster) restartAll(ctx context.Context) error {
-	before, err := c.file()
+	before, err := c.ReadFile()
 	if err != nil {
 		return err
 	}
@@ -216,8 +216,8 @@ func (c *localCluster) restartAll(ctx context.Context) error {
 		}
 	}
 	return poll(ctx, startTimeout, func() bool {
-		_ = c.cmd.Process.Signal(syscall.SIGHUP) // restarts those whose end it has noticed
-		now, err := c.file()
+		_ = c.RestartStopped()
+		now, err := c.ReadFile()
 		if err != nil {
 			return false
 		}
@@ -231,7 +231,7 @@ func (c *localCluster) restartAll(ctx context.Context) error {
 }
 
 func (s *signingBench) elected(ctx context.Context) bool {
-	f, err := s.cluster.file()
+	f, err := s.cluster.ReadFile()
 	if err != nil {
 		return false
 	}

@@ -84,11 +84,11 @@ type validatorKey struct {
 
 // apiClient waits until all members support remote signing.
 func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
-	f, err := c.file()
+	f, err := c.ReadFile()
 	if err != nil {
 		return nil, err
 	}
-	return awaitFeatureLevel(ctx, client.Config{Servers: f.servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
+	return awaitFeatureLevel(ctx, client.Config{Servers: f.Servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
 }
 
 // awaitFeatureLevel returns a client once the cluster has raised its feature level. --bin may have an earlier release.

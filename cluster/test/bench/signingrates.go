@@ -82,7 +82,7 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 }
 
 func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
-	f, err := s.cluster.file()
+	f, err := s.cluster.ReadFile()
 	if err != nil {
 		return nil, nil, err
 	}

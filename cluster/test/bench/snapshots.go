@@ -29,13 +29,13 @@ func measureBlocksDuringSnapshots(ctx context.Context, b *bench) error {
 
 func (s *shortEpochs) steadyLoad(ctx context.Context) ([]figure, error) {
 	snapshots := map[string]bool{}
-	addSnapshots(snapshots, s.cluster.dir)
+	addSnapshots(snapshots, s.cluster.Dir)
 	before := len(snapshots)
 	var running sync.WaitGroup
 	running.Go(func() { s.flood(ctx, steadyAttestations) })
 	running.Go(func() {
 		for begin := time.Now(); time.Since(begin) < s.loadTime && sleep.For(ctx, snapshotPoll) == nil; {
-			addSnapshots(snapshots, s.cluster.dir)
+			addSnapshots(snapshots, s.cluster.Dir)
 		}
 	})
 	blocks, err := attestInOwnProcess(ctx, s.blocks(steadyBlocks))
@@ -47,7 +47,7 @@ func (s *shortEpochs) steadyLoad(ctx context.Context) ([]figure, error) {
 	if err := sleep.For(ctx, shortEpoch); err != nil {
 		return nil, err
 	}
-	addSnapshots(snapshots, s.cluster.dir)
+	addSnapshots(snapshots, s.cluster.Dir)
 	return []figure{
 		{Name: "a block under a steady load, median", Unit: "ms", Value: quantile(blocks.Latencies, 0.5)},
 		{Name: "a block under a steady load, 99th percentile", Unit: "ms", Value: quantile(blocks.Latencies, 0.99)},

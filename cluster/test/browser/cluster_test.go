@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -19,37 +18,22 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/test/internal/launcher"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // cluster is that of `make run`: three nodes and a chain.
 type cluster struct {
-	local.ClusterFile
+	*launcher.Cluster
 
-	dir, token string
-	client     *client.Client
+	client *client.Client
 }
 
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{dir: t.TempDir()}
-	cmd := exec.Command(programs.Path(t, "keysteward-local"), append(flags, "--dir", c.dir, "--keysteward", programs.Path(t, "keysteward"),
-		"--api-port", "0", "--raft-port", "0", "--chain-port", "0")...)
-	cmd.Stderr = t.Output()
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait()
-	})
-	require.Eventually(t, func() bool {
-		var err error
-		c.ClusterFile, err = local.ReadClusterFile(c.dir)
-		return err == nil
-	}, Patience, 20*time.Millisecond, "the cluster does not start")
-	token, err := os.ReadFile(c.AdminTokenFile)
-	require.NoError(t, err)
-	c.token = string(token)
-	c.client, err = client.New(client.Config{Servers: []string{c.Nodes[0].API, c.Nodes[1].API, c.Nodes[2].API}, TokenFile: c.AdminTokenFile})
+	c := &cluster{Cluster: launcher.ForTest(t, flags...)}
+	var err error
+	c.client, err = client.New(client.Config{Servers: c.Servers(), TokenFile: c.AdminTokenFile})
 	require.NoError(t, err)
 	t.Cleanup(c.client.Close)
 	return c
@@ -79,7 +63,7 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.open("/")
 	b.sees("Access token")
 	b.check("signed-out")
-	require.NoError(t, SignIn(b.ctx, c.token))
+	require.NoError(t, SignIn(b.ctx, c.AdminToken))
 	require.Empty(t, b.value("document.cookie"))
 	b.checkViews("empty", map[string][]string{
 		"overview": {"Steps to the first validator"}, "assignments": {"No pod holds keys"}, "deposits": {"No deposits"},
@@ -96,7 +80,7 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.sees("Insufficient funds")
 	b.check("poor-deposits")
 	require.Equal(t, strings.ToLower(c.Chain.FundedAddress), b.value(`document.querySelector("[data-copy]").dataset.copy.toLowerCase()`))
-	run(t, "keysteward-local", "fund", "--dir", c.dir, "--eth", "100")
+	run(t, "keysteward-local", "fund", "--dir", c.Dir, "--eth", "100")
 	b.sees("0 pending")
 
 	var backup bytes.Buffer
@@ -128,7 +112,7 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.offline.Store(true)
 	require.NoError(t, c.client.RevokeToken(t.Context(), created.ID))
 	b.sees("Your session has ended")
-	require.NoError(t, SignIn(b.ctx, c.token))
+	require.NoError(t, SignIn(b.ctx, c.AdminToken))
 	require.Equal(t, "?q=teku", b.value("location.search"))
 	b.click(restore.ConfirmedBy)
 	b.click("Sign out")
@@ -142,7 +126,7 @@ func TestLeaderIsKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "--examples", "2", "--validators", "2", "--funding-eth", "600")
 	b := newTab(t, c.Nodes[c.leader(t, -1)].API)
-	b.signIn(c.token)
+	b.signIn(c.AdminToken)
 	b.sees("of requests to the signer")
 	b.await(`[...document.querySelectorAll("#duties")].every(chart => JSON.parse(chart.dataset.series)[1].some(missed => missed > 0))`)
 	b.check("running-overview")
@@ -198,7 +182,7 @@ func TestViewsWithSharedPool(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "--shared", "3")
 	b := newTab(t, c.Nodes[c.leader(t, -1)].API)
-	b.signIn(c.token)
+	b.signIn(c.AdminToken)
 	checkWideAndNarrow := func(situation string, texts map[string][]string) {
 		b.screen(1280, "light")
 		b.checkViews(situation, texts)

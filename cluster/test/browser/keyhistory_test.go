@@ -38,7 +38,7 @@ func TestKeyShowsThreePodsAcrossAKilledLeader(t *testing.T) {
 	c.giveKey(t, "unrelated")
 	leader := c.leader(t, -1)
 	b := newTab(t, c.Nodes[(leader+1)%3].API)
-	b.signIn(c.token)
+	b.signIn(c.AdminToken)
 	b.open("/assignments?by=key&q=second")
 	b.click(second.Keys[0][:8])
 	b.sees("Timeline", "default/first", "default/second")

@@ -165,7 +165,7 @@ func TestOnlyAValidAccountHasAccess(t *testing.T) {
 	mallory.click("Return to the terminal")
 	mallory.fails(refused, "Your account with the subject mallory is suspended in this cluster. Ask the platform team.")
 	c.apply(t, "api", "users: [ci, web, bob, eve, mallory], identities: {web: {group: team-web}, mallory: {subject: mallory}}")
-	mallory.signIn(c.token)
+	mallory.signIn(c.AdminToken)
 	mallory.open("/ui/clouds")
 	mallory.sees("ci, web (group team-web), bob and 2 more", "Suspended people")
 	mallory.check("clouds-people")

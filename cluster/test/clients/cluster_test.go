@@ -10,26 +10,20 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/test/internal/launcher"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-const (
-	patience = 2 * time.Minute
-	pollTime = 100 * time.Millisecond
-)
-
 // cluster has three nodes with TLS, a development chain, and the logical cloud shop/web in the Kubernetes cluster acme/eu.
 type cluster struct {
-	local.ClusterFile
+	*launcher.Cluster
 
 	follower string
 }
@@ -37,21 +31,7 @@ type cluster struct {
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
 	kubernetes := kubetest.Start(t, kubetest.WithSigner())
-	dir := t.TempDir()
-	launcher := exec.Command(programs.Path(t, "keysteward-local"), "--dir", dir, "--keysteward", programs.Path(t, "keysteward"),
-		"--tls", "--api-port", "0", "--raft-port", "0", "--chain-port", "0")
-	launcher.Stderr = t.Output()
-	require.NoError(t, launcher.Start())
-	t.Cleanup(func() {
-		_ = launcher.Process.Signal(syscall.SIGTERM)
-		_ = launcher.Wait()
-	})
-	c := &cluster{}
-	require.Eventually(t, func() bool {
-		var err error
-		c.ClusterFile, err = local.ReadClusterFile(dir)
-		return err == nil
-	}, patience, pollTime, "the cluster does not start")
+	c := &cluster{Cluster: launcher.ForTest(t, "--tls")}
 	c.keysteward(t, "clouds", "clusters", "register", "acme/eu", "--kubeconfig", kubernetes.AdminKubeconfig)
 	c.keysteward(t, "apply", "-f", inCheckout(t, "docs/start/cloud.yaml"))
 	var status wire.Cluster

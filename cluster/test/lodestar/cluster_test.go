@@ -18,8 +18,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/cluster/test/internal/launcher"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // Lodestar's epochs have 32 slots. In an even one a validator attests, if there are 16.
@@ -31,7 +31,7 @@ const (
 
 // cluster has three nodes and a development chain.
 type cluster struct {
-	local.ClusterFile
+	*launcher.Cluster
 
 	chain  duties.Chain
 	client *client.Client
@@ -39,28 +39,13 @@ type cluster struct {
 
 func startCluster(t *testing.T, secondsPerSlot, slotsPerEpoch int64, nodeFlags ...string) *cluster {
 	t.Helper()
-	dir := t.TempDir()
-	args := []string{"--dir", dir, "--keysteward", programs.Path(t, "keysteward"), "--api-port", "0", "--raft-port", "0", "--chain-port", "0"}
 	nodeFlags = append(nodeFlags, fmt.Sprint("--seconds-per-slot=", secondsPerSlot), fmt.Sprint("--slots-per-epoch=", slotsPerEpoch))
-	for _, flag := range nodeFlags {
-		args = append(args, "--node-flag="+flag)
-	}
-	start(t, nil, programs.Path(t, "keysteward-local"), args...)
-	c := &cluster{}
-	require.Eventually(t, func() bool {
-		var err error
-		c.ClusterFile, err = local.ReadClusterFile(dir)
-		return err == nil
-	}, patience, 20*time.Millisecond, "the cluster does not start")
+	c := &cluster{Cluster: launcher.ForTest(t, launcher.NodeFlags(nodeFlags...)...)}
 	c.chain = c.Beacon
 	c.chain.SecondsPerSlot = secondsPerSlot
 	c.chain.SlotsPerEpoch = slotsPerEpoch
-	var servers []string
-	for _, n := range c.Nodes {
-		servers = append(servers, n.API)
-	}
 	var err error
-	c.client, err = client.New(client.Config{Servers: servers, TokenFile: c.AdminTokenFile})
+	c.client, err = client.New(client.Config{Servers: c.Servers(), TokenFile: c.AdminTokenFile})
 	require.NoError(t, err)
 	t.Cleanup(c.client.Close)
 	require.Eventually(t, func() bool { // a new cluster supports remote signing a moment later
