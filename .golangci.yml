@@ -41,8 +41,8 @@ linters:
           deny: [{pkg: github.com/keysteward/keysteward/api, desc: "the node does not know the API"}]
         fsm:
           list-mode: lax
-          files: ["${config-path}/{fsm,internal/auditaction}/**.go"]
-          allow: [github.com/keysteward/keysteward/fsm, github.com/keysteward/keysteward/internal/auditaction]
+          files: ["${config-path}/fsm/**.go"]
+          allow: [github.com/keysteward/keysteward/fsm]
           deny: &ours [{pkg: github.com/keysteward/keysteward, desc: "not a package that this layer may import (.golangci.yml)"}]
         below-the-member:
           list-mode: lax
@@ -133,7 +133,7 @@ linters:
             - {pkg: k8s.io/client-go/kubernetes, desc: "no network"}
         fsm-pure:
           list-mode: lax
-          files: ["${config-path}/{fsm,internal/auditaction}/**.go", "!$test", "!${config-path}/fsm/fsmtest/brokenbuild/*.go"]
+          files: ["${config-path}/fsm/**.go", "!$test", "!${config-path}/fsm/fsmtest/brokenbuild/*.go"]
           allow: [crypto/sha256]
           deny:
             - {pkg: time, desc: "time comes in commands"}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // AuditKept is the number of audit records that the state keeps, unless Meta sets another number.

@@ -15,8 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // onRecord has the reason why a kind of command needs no audit record; empty if it does. New kinds must be added

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // maxActions is how many past actions a cloud keeps.

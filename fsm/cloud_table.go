@@ -6,9 +6,9 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Logical clouds are stored in two tables. The objects table stores what operators configure. The certificates table tracks

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file records the keys that are derived from the seed, and the transactions that pay their

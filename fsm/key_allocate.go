@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower limit of their own.

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file decides which request gets which key, and when a deposit is planned. key_supply.go decides when it runs.

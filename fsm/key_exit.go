@@ -1,10 +1,10 @@
 package fsm
 
 import (
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // The daily limit of exits bounds the damage that a stolen or misused credential can do. A validator counts toward the limit

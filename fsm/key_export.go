@@ -2,8 +2,8 @@ package fsm
 
 import (
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every

@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxSpareKeys is the maximum number of spare keys.

@@ -3,8 +3,8 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file decides the restores of clusters below [GateLevel]. Those levels are released, so it must not change.

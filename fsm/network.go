@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Deposits and signing histories mean something on one network only, so the network belongs to the data. It is known from results, and

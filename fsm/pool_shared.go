@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // MaxPoolPods is the maximum number of pods in one shared pool.

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // The files restore_*.go replace the state with a backup, which has the format of a snapshot. This is done with commands in

@@ -3,8 +3,8 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // This file exchanges signing histories with signers outside the cluster (EIP-3076).

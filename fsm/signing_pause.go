@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 	"github.com/keysteward/keysteward/fsm/signerreason"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 const tablePauses = "pauses"

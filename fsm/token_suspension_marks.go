@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 )
 
 // Marks answer two questions for each request of a person: has a suspension found her subject, and was one of hers lifted since

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
-	"github.com/keysteward/keysteward/internal/auditaction"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 )
 
 const (

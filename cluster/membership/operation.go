@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/internal/auditaction"
 	"github.com/keysteward/keysteward/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/internal/auditaction"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/sleep"
 )

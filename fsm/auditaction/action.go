@@ -1,5 +1,5 @@
 // Package auditaction declares every action of an audit record, with its class and its title.
-// list.go has the declarations.
+// list.go has the declarations. The package is not designed as a library.
 //
 // Three rules apply:
 //
