@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
@@ -30,7 +31,7 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 			})
 		}
 
-		promotion := operation{"member.promote", "n9-00000000", "votes"}
+		promotion := operation{auditaction.MemberPromote, "n9-00000000", "votes"}
 		require.NoError(t, led(t, list, func(l *testNode) error {
 			if err := l.cluster.recordOperation(t.Context(), alice(), promotion); err != nil {
 				return err
