@@ -99,6 +99,28 @@ func TestReleasedSettingsKeepTheirEffectOnPayments(t *testing.T) {
 	require.True(t, proto.Equal(paying, got), "expected only %v, got %v", paying, got)
 }
 
+// A limit is no part of paymentSettings, so only paysOtherwise notices that it was raised.
+func TestEveryRaisedLimitPaysOtherwise(t *testing.T) {
+	t.Parallel()
+	examples := map[protoreflect.Name]struct{ was, raised *fsmpb.PoolSettings }{
+		"namespaces":  {&fsmpb.PoolSettings{Namespaces: []string{"a"}}, &fsmpb.PoolSettings{Namespaces: []string{"a", "b"}}},
+		"max_keys":    {&fsmpb.PoolSettings{MaxKeys: 1}, &fsmpb.PoolSettings{MaxKeys: 2}},
+		"copies":      {&fsmpb.PoolSettings{Copies: 1}, &fsmpb.PoolSettings{}},
+		"shared_keys": {&fsmpb.PoolSettings{SharedKeys: 1}, &fsmpb.PoolSettings{SharedKeys: 2}},
+	}
+	fields := new(fsmpb.PoolSettings).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		example, exists := examples[field.Name()]
+		isLimit := proto.GetExtension(field.Options(), fsmpb.E_Payment) == fsmpb.Payment_PAYMENT_LIMIT
+		require.Equal(t, isLimit, exists, "%s needs an example if, and only if, it is a limit", field.Name())
+		if isLimit {
+			require.True(t, paysOtherwise(example.raised, example.was), field.Name())
+			require.False(t, paysOtherwise(example.was, example.raised), field.Name())
+		}
+	}
+}
+
 func TestKeepCommon(t *testing.T) {
 	t.Parallel()
 	groups := func(s *fsmpb.PoolSettings) protoreflect.List {

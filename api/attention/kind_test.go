@@ -30,10 +30,18 @@ func TestDeclarationsAreComplete(t *testing.T) {
 	require.Nil(t, Of(wire.AttentionItem{Code: "of-a-newer-server"}))
 }
 
+// detectedByExpression has the codes whose alert has an expression of its own. Such an item fires
+// no alert by itself, so add a code only if that expression detects the item's cause.
+var detectedByExpression = strings.Fields(`
+	deposits-waiting funds-low kubernetes-cluster kubernetes-credential member-check member-disk
+	member-kek member-sealed member-starved no-leader pod-waiting quarantine-unproven
+	restore-unconfirmed token-expiring`)
+
 func TestChartHasEachAlertWithTheSameRunbook(t *testing.T) {
 	t.Parallel()
 	chart := read(t, "cluster/deploy/chart/templates/monitoring.yaml")
 	runbook := regexp.MustCompile(`(?m)^ +runbook: (.*)$`)
+	var withExpression []string
 	for _, k := range All() {
 		if k.Alert() == noAlert {
 			continue
@@ -44,5 +52,9 @@ func TestChartHasEachAlertWithTheSameRunbook(t *testing.T) {
 		if match := runbook.FindStringSubmatch(row); match != nil {
 			require.Equal(t, k.Runbook(), match[1], k.Code())
 		}
+		if strings.Contains(row, " expr: ") && k.Alert() != generalAlert {
+			withExpression = append(withExpression, k.Code())
+		}
 	}
+	require.ElementsMatch(t, detectedByExpression, withExpression)
 }

@@ -3,10 +3,15 @@ package guards
 import (
 	"bytes"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -97,6 +102,51 @@ func TestEveryListedReasonHasARow(t *testing.T) {
 		tested[reason] = row.final
 	}
 	require.Equal(t, listed, tested, "each reason needs a row that says whether it is final")
+}
+
+// The signer passes on any code of the state machine. So a new one must be listed as a reason, or
+// be one that no duty gets.
+func TestCodesOutsideTheListAreKnown(t *testing.T) {
+	t.Parallel()
+	var literals []string
+	for _, folder := range []string{"fsm", "node/ethereum/signer", "node/ethereum/shares"} {
+		names, err := filepath.Glob("../../../" + folder + "/*.go")
+		require.NoError(t, err)
+		for _, name := range names {
+			if !strings.HasSuffix(name, "_test.go") {
+				literals = append(literals, literalCodesIn(t, name)...)
+			}
+		}
+	}
+	require.ElementsMatch(t, otherCodes, literals, "add a code to fsm/signerreason, or else to otherCodes")
+}
+
+// literalCodesIn returns the string literals that a file declares as, or converts to, an [fsm.Code].
+func literalCodesIn(t *testing.T, name string) (codes []string) {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+	require.NoError(t, err)
+	collect := func(typ ast.Expr, values []ast.Expr) {
+		if typ == nil || strings.TrimPrefix(types.ExprString(typ), "fsm.") != "Code" {
+			return
+		}
+		for _, value := range values {
+			if literal, ok := value.(*ast.BasicLit); ok {
+				codes = append(codes, strings.Trim(literal.Value, `"`))
+			}
+		}
+	}
+	for node := range ast.Preorder(file) {
+		switch n := node.(type) {
+		case *ast.ValueSpec:
+			collect(n.Type, n.Values)
+		case *ast.CallExpr:
+			collect(n.Fun, n.Args)
+		case *ast.KeyValueExpr:
+			collect(n.Key, []ast.Expr{n.Value})
+		}
+	}
+	return codes
 }
 
 func TestEveryReasonThroughTheProxy(t *testing.T) {
