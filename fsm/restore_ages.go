@@ -15,7 +15,7 @@ import (
 // differ about a pool, a logical cloud or a token, it must know whether the operator changed her
 // mind after the backup. If she did not, the backup's version is in force. If she did, the object is
 // disputed: both versions are kept, and until she chooses again, each field has the value that is
-// safe (restore_sides.go). This file tells the two cases apart.
+// safe (Side in fsm.proto). This file tells the two cases apart.
 //
 // A value dates from when the operator chose it, and not from when a restore brought it back. No
 // clock or counter orders two states, because a new cluster repeats the counters that follow its

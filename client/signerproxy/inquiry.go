@@ -10,9 +10,9 @@ import (
 //
 // Two things must hold:
 //
-//   - After a node has checked a message and refused it, no signature of its cluster is returned.
-//     Each node checks a vote with its own beacon nodes, so asking on would find the one node that
-//     cannot see the danger. For that reason, the nodes are also not asked all at once.
+//   - After a node's finalRefusal, no signature of its cluster is returned. Each node checks a vote
+//     with its own beacon nodes, so asking on would find the one node that cannot see the danger.
+//     For that reason, the nodes are also not asked all at once.
 //   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
 //     program, or hang.
 //
@@ -20,19 +20,26 @@ import (
 // it names none, or if the proxy has no own one yet. Each reply is a decision, an objection or
 // neither. A decision ends the inquiry. An objection is kept, and returned if nothing better comes.
 //
-//	kind of reply  for example            own or unknown cluster  other cluster
-//	-------------  ---------------------  ----------------------  --------------------------------
-//	podResult      a signature            decision                decision: the pod has moved
-//	shareResult    a share with keys      decision                objection: any pod may join there
-//	plainResult    the answer to upcheck  decision                objection
-//	finalRefusal   "slashable"            decision                objection, and closes the cluster
-//	emptyList      a share without keys   objection               objection
-//	localRefusal   "unknown-key"          objection               objection
-//	tokenRefused   status 401             objection               objection
-//	notKeysteward  a web page             objection, as if it came from another cluster
-//	nodeFailure    status 503             neither                 neither
-//	stillChecking  status 202             neither                 neither
-//	noAnswer       a broken connection    neither                 neither
+//	kind of reply  for example            it is
+//	-------------  ---------------------  --------------------------------------------------------
+//	podResult      a signature            a decision; from another cluster, the pod has moved there
+//	shareResult    a share with keys      a decision, but from another cluster an objection,
+//	                                      because any pod may join a pool there
+//	plainResult    the answer to upcheck  a decision, but from another cluster an objection
+//	finalRefusal   "slashable"            a decision, but from another cluster an objection that
+//	                                      closes that cluster
+//	emptyList      a share without keys   an objection
+//	localRefusal   "unknown-key"          an objection
+//	tokenRefused   status 401             an objection
+//	notKeysteward  a web page             an objection, as if it came from another cluster
+//	nodeFailure    no leader              neither
+//	stillChecking  status 202             neither
+//	noAnswer       a broken connection    neither
+//
+// Two answers about votes are not what their status suggests. If a node refuses a vote because too
+// few beacon nodes answer, and none is against it, the node has seen no danger: that is a
+// nodeFailure. If its time ends while its beacon nodes lack the vote's block, the block may be
+// invalid: that is a finalRefusal, whatever its status.
 //
 // To close a cluster means that its refusal binds its other nodes for the rest of the inquiry,
 // because the pod may have moved there in a restore. Those nodes are skipped. Each skipped node, and

@@ -1,3 +1,5 @@
+// Package fsmpb has the commands of the Raft log and the records of snapshots. Most of it is
+// generated from fsm.proto.
 package fsmpb
 
 import "google.golang.org/protobuf/proto"
@@ -14,6 +16,6 @@ func NewCommand(body Body) *Command {
 }
 
 // BodyOf returns the value for [Command.Body], for a command that also sets other fields.
-func BodyOf(body Body) isCommand_Body { //nolint:revive // protoc-gen-go does not export the field's type.
+func BodyOf(body Body) isCommand_Body {
 	return body.asField()
 }
