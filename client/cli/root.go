@@ -173,7 +173,7 @@ var verbAliases = map[string][]string{
 
 // addAliases lets a subcommand also be called by the common synonyms of its verb, such as ls for list.
 func addAliases(cmd *cobra.Command) {
-	// "kubeconfig get" has no aliases, because nobody expects "show" or "describe" to print a private key.
+	// "kubeconfig get" has no aliases, because "show" or "describe" must not print a private key.
 	if !cmd.Parent().HasParent() || cmd.Parent().Name() == "kubeconfig" {
 		return
 	}
