@@ -86,10 +86,13 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 
 	b.press("/")
 	b.await(`document.activeElement.id === "q"`)
-	b.press(kb.Backspace + "1200005") // chromedp types the slash although the page prevents that
-	b.await(
-		`document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]') && document.activeElement.value === "1200005"`)
-	require.NotContains(t, b.text(), "lighthouse-0")
+	// The page searches whenever typing pauses, and "1" shows the key too, because it matches the names of pods and nodes.
+	const hasKey = `document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]')`
+	b.press(kb.Backspace + "1") // chromedp types the slash although the page prevents that
+	b.await(hasKey + ` && document.body.innerText.includes("lighthouse-0")`)
+	b.press("200005")
+	b.await(hasKey + ` && !document.body.innerText.includes("lighthouse-0")`)
+	require.Equal(t, "1200005", b.value(`document.activeElement.value`))
 	b.await(`(new MutationObserver(() => window.copied = true).observe(document.querySelector("#announce"), {childList: true}), true)`)
 	b.clickOn(`document.querySelector("#pods .pubkey .copy")`)
 	b.await("window.copied")
