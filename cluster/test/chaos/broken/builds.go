@@ -63,7 +63,7 @@ var builds = []build{
 	{name: "read-without-majority", phase: faults, expected: "is not linearizable|a linearizable read is outdated", edits: []edit{
 		{consensus + "readindex.go", "(len(r.voters)+own)/2 + 1 - own", "1 - own"},
 	}},
-	{name: "election-without-majority", phase: faults, expected: "needless election", edits: []edit{
+	{name: "election-without-majority", phase: faults, only: "refuse", expected: "needless election", edits: []edit{
 		{consensus + "prevote.go", "n >= quorum", "n >= min(1, quorum)"},
 	}},
 	{name: "release-without-resting", phase: faults, expected: "two pods sign with|is not linearizable", edits: []edit{
