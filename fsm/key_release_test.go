@@ -51,7 +51,7 @@ func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	r.free("a", &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "other"}, 0)
 	a := r.View().Allocation("ns", "a")
 	require.EqualValues(t, 100, a.GetFreeAtMs(),
-		"a second proof neither shortens nor starts the wait anew")
+		"a second proof neither shortens nor restarts the wait")
 	require.Equal(t, "op", a.GetProof().GetBy())
 	r.free("a", nil, 0)
 	r.ok(&fsmpb.Tick{ElapsedMs: 60})

@@ -358,7 +358,7 @@ func TestNewSessionAfterARestore(t *testing.T) {
 		})
 		require.Equal(t, term, leader.View().Meta().GetSession(), "of the same term")
 		_, err = late.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
-		require.ErrorIs(t, err, ErrNotLeader, "the session before is over")
+		require.ErrorIs(t, err, ErrNotLeader, "the previous session has ended")
 		_, err = leader.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
 		require.NoError(t, err)
 		require.NoError(t, leader.Barrier(t.Context()))
