@@ -70,6 +70,7 @@ func TestRecord(t *testing.T) {
 	r.allocate("held", 2)
 	r.lease(r.allocate("leased", 1))
 	r.endUnknownHistory()
+	r.assumeSource()
 	r.must("tokens", "create", "colleague", "--cloud", "shop/described", "--expires-in", "36500d")
 	r.must("tokens", "create", "new", "--role", "viewer", "--expires-in", "36500d")
 	r.writeSnapshot()

@@ -65,6 +65,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		if from.keepsKeyHistories() {
 			c.requireKeyHistory()
 		}
+		if from.knowsGenesis() {
+			c.requireAssumedSource()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()

@@ -20,10 +20,14 @@ const (
 )
 
 func (c *cluster) network() wire.Network {
-	return wire.Network{
+	network := wire.Network{
 		ChainID:               int64(c.chain.ChainID()),
 		GenesisValidatorsRoot: c.nodes.Beacon().GenesisValidatorsRoot,
 	}
+	if c.from.knowsGenesis() {
+		network.GenesisTime = c.nodes.Beacon().GenesisTime
+	}
+	return network
 }
 
 // requireNetwork requires that the data still belongs to the recorded network.

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.8.0
+  version: 0.9.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -322,6 +322,25 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ImportedHistories"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/confirm-chain:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: confirmChain
+      tags: [keys]
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ChainConfirmation"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ConfirmedChain"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/export-history:
     parameters:
@@ -3125,6 +3144,8 @@ components:
           type: integer
           format: int64
           x-go-type-skip-optional-pointer: false
+        beforeGenesis:
+          type: boolean
     PendingAllocation:
       type: object
       additionalProperties: false
@@ -3462,6 +3483,7 @@ components:
         restsUntil: {type: string}
         activeEpoch: {type: integer, format: int64}
         uses: {$ref: "#/components/schemas/KeyUses"}
+        assumedSource: {$ref: "#/components/schemas/AssumedSource"}
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
         depositQueue: {$ref: "#/components/schemas/QueuePlace"}
@@ -3543,6 +3565,7 @@ components:
       properties:
         number: {type: integer, format: int64}
         open: {type: boolean}
+        unused: {$ref: "#/components/schemas/Unused"}
         backupMade: {type: string, format: date-time}
         backupIndex: {type: integer, format: int64}
         by: {type: string}
@@ -3618,6 +3641,31 @@ components:
         keys: {type: integer}
         amountGwei: {type: integer, format: int64}
         withdrawalAddress: {type: string}
+    ChainConfirmation:
+      type: object
+      additionalProperties: false
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        pool: {type: string}
+        all: {type: boolean}
+    ConfirmedChain:
+      type: object
+      additionalProperties: false
+      required: [justifiedEpoch, headSlot, lowered, unaffected, leftOut]
+      properties:
+        justifiedEpoch: {type: integer, format: int64}
+        headSlot: {type: integer, format: int64}
+        lowered: {type: integer}
+        unaffected: {type: integer}
+        leftOut: {type: integer}
+    AssumedSource:
+      type: object
+      additionalProperties: false
+      required: [epoch]
+      properties:
+        epoch: {type: integer, format: int64}
+        problem: {type: string}
+        command: {type: string}
     KeyUses:
       type: object
       additionalProperties: false
@@ -3883,6 +3931,7 @@ components:
         clusterId: {type: string}
         installed: {type: boolean}
         fingerprint: {type: string}
+        genesisUnseen: {type: boolean}
         recipient: {$ref: "#/components/schemas/Recipient"}
     SealedKeys:
       type: object
@@ -4017,6 +4066,8 @@ components:
         fence: {type: integer, format: int64, minimum: 1}
         withoutDeposit: {type: boolean}
         withoutChainCheck: {type: boolean}
+        named:
+          type: boolean
     PauseTargets:
       type: object
       additionalProperties: false
@@ -4060,6 +4111,9 @@ components:
         more: {type: integer}
         keystoreKeys: {type: integer}
         keystorePods: {type: array, items: {type: string}}
+        podsWithKeystores:
+          type: array
+          items: {$ref: "#/components/schemas/PodWithPausedKeys"}
     StakeOperation:
       type: object
       additionalProperties: false
@@ -4336,6 +4390,7 @@ components:
       properties:
         chainId: {type: integer, format: int64}
         genesisValidatorsRoot: {type: string}
+        genesisTime: {type: integer, format: int64}
     Transfer:
       type: object
       additionalProperties: false
@@ -4932,6 +4987,8 @@ components:
         ageMs: {type: integer, format: int64}
         network: {type: string}
         seeded: {type: boolean}
+        unused: {$ref: "#/components/schemas/Unused"}
+        outage: {type: string}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}}
         keys: {$ref: "#/components/schemas/KeyFigures"}
@@ -4944,6 +5001,12 @@ components:
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
+    Unused:
+      type: object
+      additionalProperties: false
+      properties:
+        validators: {type: boolean}
+        clouds: {type: boolean}
     KeyFigures:
       type: object
       additionalProperties: false
@@ -5018,6 +5081,7 @@ components:
         scheduledForks: {type: array, items: {$ref: "#/components/schemas/Fork"}}
         finalizedEpoch: {type: integer, format: int64}
         notFinalizing: {type: boolean}
+        startsAt: {type: string, format: date-time}
     Fork:
       type: object
       additionalProperties: false
