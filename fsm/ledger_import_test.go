@@ -3,6 +3,7 @@ package fsm
 import (
 	"maps"
 	"slices"
+	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -13,12 +14,35 @@ import (
 
 // imported is the ledger's record of an imported or adopted key.
 type imported struct {
-	sealed    string
-	adopted   bool
+	sealed  string
+	adopted bool
+	// paid: the cluster derived the key and paid for it, and an import has ended its retirement.
+	paid      bool
 	confirmed bool
 	deadline  uint64
 	// unchecked: the chain has not shown it to be inactive; active: it has shown the opposite.
 	unchecked, active bool
+}
+
+// A paid key that an operator has retired returns by an import: into quarantine, and without a
+// second deposit. Random sequences seldom get there by themselves.
+func TestPaidKeyReturnsInAnySequence(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		s := &sequence{t: t, single: New(), many: []*StateMachine{New()}, ledger: newLedger(), term: 1}
+		s.state = look(s.single.View())
+		s.run(begin(t)...)
+		s.stock()
+		for _, key := range s.state.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_FINAL) {
+			sealed := under(1, "x")
+			s.run(command(1, 1, &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredOperator, Force: true}))
+			s.run(command(1, 1, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}))
+			s.run(command(1, 1, drawStopped(t, s.state)))
+		}
+		for range rapid.IntRange(0, 10).Draw(t, "commands") {
+			s.run(command(1, 1, drawBody(t, s.state)))
+		}
+	})
 }
 
 func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before *stateCopy) {
@@ -28,12 +52,15 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 	require.Len(t, fresh, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		known := before.keys[string(k.GetPubkey())] != nil || l.imports[string(k.GetPubkey())] != nil
-		if before.meta.GetFeatureLevel() >= ExportLevel && l.returns(string(k.GetPubkey())) {
+		if l.returns(string(k.GetPubkey()), before.meta.GetFeatureLevel()) {
 			require.True(t, fresh[i], "key %x did not return", k.GetPubkey())
 			delete(l.retired, string(k.GetPubkey()))
 			back := &imported{sealed: string(k.GetSealed())}
 			if was := l.imports[string(k.GetPubkey())]; was != nil && was.adopted {
 				back = &imported{adopted: true}
+			}
+			if l.deposits[string(k.GetPubkey())] != nil {
+				back = &imported{paid: true}
 			}
 			l.imports[string(k.GetPubkey())] = back
 			continue
@@ -46,10 +73,19 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 }
 
 // returns reports whether an import brings a retired key back.
-func (l *ledger) returns(pubkey string) bool {
-	takenBack := l.retired[pubkey] == RetiredOperator && l.imports[pubkey] != nil
-	unpaidForeign := l.retired[pubkey] == RetiredForeign && l.deposits[pubkey] == nil
-	return takenBack || unpaidForeign
+func (l *ledger) returns(pubkey string, level uint32) bool {
+	deposit := l.deposits[pubkey]
+	paid := deposit != nil && deposit.state == fsmpb.DepositState_DEPOSIT_STATE_FINAL
+	if level < ExportLevel || deposit != nil && !paid {
+		return false
+	}
+	switch l.retired[pubkey] {
+	case RetiredOperator:
+		return l.imports[pubkey] != nil || paid && level >= GateLevel
+	case RetiredForeign:
+		return true
+	}
+	return false
 }
 
 func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *stateCopy) {
@@ -74,13 +110,17 @@ func (l *ledger) checkImports(t rapid.TB, before, after *stateCopy) {
 	t.Helper()
 	for pubkey, k := range after.keys {
 		known := l.imports[pubkey]
-		require.Equal(t, known != nil && !known.adopted, k.GetImported(), "key %x", pubkey)
+		require.Equal(t, known != nil && !known.adopted && !known.paid, k.GetImported(), "key %x", pubkey)
 		require.Equal(t, known != nil && known.adopted, k.GetAdopted() != nil, "key %x", pubkey)
 		if known == nil {
 			continue
 		}
 		require.Equal(t, known.sealed, string(k.GetSealed()), "the secret of key %x changed", pubkey)
-		require.NotContains(t, after.deposits, pubkey, "a stake for a key that has one")
+		if known.paid {
+			require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, after.deposits[pubkey].GetState())
+		} else {
+			require.NotContains(t, after.deposits, pubkey, "a stake for a key that has one")
+		}
 		old := before.keys[pubkey]
 		justAdopted := known.adopted && old.GetAdopted() == nil
 		if old == nil || justAdopted {
@@ -117,7 +157,7 @@ func drawImport(t *rapid.T, w *stateCopy) proto.Message {
 func drawStopped(t *rapid.T, w *stateCopy) proto.Message {
 	var keys [][]byte
 	for _, pubkey := range slices.Sorted(maps.Keys(w.keys)) {
-		if IsImportedOrAdopted(w.keys[pubkey]) {
+		if IsImportedOrAdopted(w.keys[pubkey]) || w.keys[pubkey].GetReturned() {
 			keys = append(keys, []byte(pubkey))
 		}
 	}
