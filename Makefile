@@ -17,6 +17,9 @@ export CGO_ENABLED := 1
 export CGO_CFLAGS  ?= -O2 -DZSTD_NO_INLINE -DDYNAMIC_BMI2=0 -DECMULT_WINDOW_SIZE=8
 export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath)
 
+# Property tests draw the same cases in every run. .ci/nightly draws new ones.
+export RAPID_SEED ?= 1
+
 GOLANGCI := go tool -modfile=scripts/tools/golangci-lint/go.mod golangci-lint
 
 # The build tags of all tests that are asked for.

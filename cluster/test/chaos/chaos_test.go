@@ -36,7 +36,7 @@ var notableLine = regexp.MustCompile(`(?m)^(panic|fatal error):.*(\n.*){0,40}` +
 	`|^.*(level=ERROR|election|leadership).*$`)
 
 // A cluster violates no guarantee under random faults. CHAOS_DURATION and CHAOS_SEED change
-// duration and seed. The default seed is random and printed.
+// duration and seed.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	for _, phase := range []string{phaseFaults, phaseDuties, phaseRestores} {
@@ -54,7 +54,7 @@ func runPhase(t *testing.T, phase string) {
 		geth:       programs.Path(t, "geth"),
 		nodes:      3,
 		duration:   budget,
-		seed:       uint64(time.Now().UnixNano()),
+		seed:       1,
 		gap:        2 * time.Second,
 		think:      50 * time.Millisecond,
 		keep:       filepath.Join(t.TempDir(), "chaos"),

@@ -148,9 +148,7 @@ func TestFoundingWithoutADisk(t *testing.T) {
 func TestDamages(t *testing.T) { //nolint:tparallel // one cluster, one after the other
 	t.Parallel()
 	s := startCluster(t, func(s *testCluster) { require.NoError(t, s.Points.SnapshotOften()) })
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(1, 0))
 	for at, d := range faults.Damages() { //nolint:paralleltest // one after the other
 		t.Run(string(d), func(t *testing.T) {
 			s.t = t
