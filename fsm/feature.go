@@ -47,9 +47,12 @@ const (
 	// GenesisLevel lets keys sign from a network's first slot, and stores a source epoch that was only assumed apart from one that
 	// was signed. It also records the network's genesis time, and makes keys forget a pod that is proven stopped.
 	GenesisLevel = 11
+	// SplitLevel records the highest epoch that a beacon node has called justified, so that the
+	// file that protects keystores still covers their votes after the chain has split.
+	SplitLevel = 12
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = GenesisLevel
+	FeatureLevel = SplitLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
