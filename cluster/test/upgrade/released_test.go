@@ -28,7 +28,7 @@ var (
 	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes|restore\.disputes\[\d+\]\.details)$`)
 	// runtimeValues match values that change with every start, with time or with new blocks, or that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
-		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys)$` +
+		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys|pods\[\d+\]\.results)$` +
 		`|^\./v1/(audit\.head|cluster\.(term|featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
 	// waitReason matches the reason for which the cloud waits: its Kubernetes no longer exists.
 	waitReason = regexp.MustCompile(`/status\.clusters\[0\]\.reason$`)
