@@ -5099,6 +5099,7 @@ components:
         clusterId: {type: string}
         installed: {type: boolean}
         fingerprint: {type: string, description: First validator public key derived from the seed.}
+        depositsUnseen: {type: boolean, description: "The server has no execution client, so it cannot find the seed's validators that were deposited after genesis."}
         genesisUnseen: {type: boolean, description: "The server has no beacon node and is not on mainnet, so it cannot find the seed's genesis validators."}
         recipient: {$ref: "#/components/schemas/Recipient"}
     SealedKeys:

@@ -4585,6 +4585,9 @@ type SealedSeed struct {
 type SeedStatus struct {
 	ClusterID string `json:"clusterId"`
 
+	// DepositsUnseen The server has no execution client, so it cannot find the seed's validators that were deposited after genesis.
+	DepositsUnseen bool `json:"depositsUnseen,omitempty,omitzero"`
+
 	// Fingerprint First validator public key derived from the seed.
 	Fingerprint string `json:"fingerprint,omitempty,omitzero"`
 
