@@ -91,6 +91,11 @@ KEYSTEWARD_DEPOSITS: {{ ternary "on" "off" .Values.deposits.enabled | quote }}
 {{- if .Values.deposits.executionRpc }}
 {{- include "keysteward.depositConfiguration" . }}
 {{- end }}
+{{- if or .Values.deposits.executionRpc (and .Values.beaconApi (ne .Values.network.name "mainnet")) }}
+{{- with .Values.deposits.seedStartIndexes }}
+KEYSTEWARD_SEED_START_INDEXES: {{ toJson . | trimAll "[]" | quote }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "keysteward.depositConfiguration" -}}
@@ -112,9 +117,6 @@ KEYSTEWARD_MAX_DEPOSITS_PER_DAY: {{ int64 .maxPerDay | quote }}
 KEYSTEWARD_SPARE_KEYS: {{ int64 .spareKeys | quote }}
 KEYSTEWARD_DEPOSITS_IN_FLIGHT: {{ int64 .inFlight | quote }}
 KEYSTEWARD_MAX_FEE_GWEI: {{ int64 .maxFeeGwei | quote }}
-{{- with .seedStartIndexes }}
-KEYSTEWARD_SEED_START_INDEXES: {{ toJson . | trimAll "[]" | quote }}
-{{- end }}
 {{- if .indexAll }}
 KEYSTEWARD_INDEX_ALL_DEPOSITS: "true"
 {{- end }}
