@@ -106,8 +106,9 @@ func (s *Service) assumedSourceOf(view *fsm.View, k *fsmpb.Key) wire.AssumedSour
 	}
 	chain := cmp.Or(s.cfg.ChainSummary(), &beacon.Summary{}).Outlook.Finality
 	if assumed.Waits(view, h, chain) {
-		source.Problem = assumed.Cause(h.GetAssumedSource(), chain.Justified) + " " + assumed.Advice
-		source.Command = assumed.Command + " " + httpserver.Hex(k.GetPubkey())
+		pool := assumed.ByPool(view, chain)[view.PoolOf(k)]
+		source.Problem = pool.Text() + " " + pool.Advice()
+		source.Command = pool.Command()
 	}
 	return source
 }

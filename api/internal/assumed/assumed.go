@@ -5,9 +5,11 @@ package assumed
 import (
 	"fmt"
 
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // graceEpochs is how long the chain may stay below an assumed source.
@@ -33,3 +35,46 @@ func Cause(assumed, justified uint64) string {
 	return fmt.Sprintf("A former signer may have voted with source epoch %d, but the chain has justified only epoch %d. "+
 		"Attestations are refused until it justifies again, which it cannot do while a third of its stake is missing.", assumed, justified)
 }
+
+// Pool describes the waiting keys of one pool.
+type Pool struct {
+	Name string
+	// Histories has one entry for each waiting key.
+	Histories []*fsmpb.SigningHistory
+	// assumed is the highest of their sources.
+	assumed, justified uint64
+}
+
+// ByPool returns the pools that have waiting keys, by name. It visits every key with an assumed
+// source above the justified epoch.
+func ByPool(view *fsm.View, chain beacon.Finality) map[string]*Pool {
+	pools := make(map[string]*Pool)
+	for _, h := range view.AssumedAbove(chain.Justified) {
+		if !Waits(view, h, chain) {
+			continue
+		}
+		name := view.PoolOf(view.Key(h.GetPubkey()))
+		if pools[name] == nil {
+			pools[name] = &Pool{Name: name, justified: chain.Justified}
+		}
+		p := pools[name]
+		p.Histories = append(p.Histories, h)
+		p.assumed = max(p.assumed, h.GetAssumedSource())
+	}
+	return pools
+}
+
+// Text says how many keys wait, and why.
+func (p *Pool) Text() string {
+	keys := format.Plural(len(p.Histories), "key")
+	return keys + " of pool " + p.Name + " cannot attest. " + Cause(p.assumed, p.justified)
+}
+
+// Advice precedes [Pool.Command].
+func (p *Pool) Advice() string {
+	return Advice + " The command covers every key of pool " + p.Name + ", also those that do not wait yet. " +
+		"To confirm only some, name them instead of the pool."
+}
+
+// Command ends the wait. It never covers another pool, whose former signers nobody was told to check.
+func (p *Pool) Command() string { return Command + " --pool " + shell.Join(p.Name) }
