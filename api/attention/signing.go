@@ -102,7 +102,7 @@ var (
 		alert: generalAlert, runbook: "keys-wait-for-the-chain",
 		when: "for two epochs the chain has stayed below the " +
 			"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify)",
-		notes: []string{"It replaces the items about missed duties of these keys' pods and pools."},
+		notes: []string{"There is one item for each pool. It [stands for](#items-and-their-causes) those about a pod or pool only if all its keys wait."},
 	})
 	SigningPaused = declare(Kind{
 		code: "signing-paused", severity: warning, area: wire.AreaKeys,

@@ -32,6 +32,10 @@ type item struct {
 	concerns func(*access.Caller) bool
 	// summedUpFor hides the item from the callers who see another item that includes it. It may be nil.
 	summedUpFor func(*access.Caller) bool
+	// standIns are the items of causes that account for all of this one.
+	standIns []*item
+	// reason tells apart the items of one kind, if a cause explains only some of them.
+	reason string
 }
 
 type itemKey struct {
@@ -61,14 +65,16 @@ func (s *Service) due(now time.Time, items []item) (due []item) {
 	return due
 }
 
+func (it *item) isVisibleTo(c *access.Caller) bool {
+	return !c.Limited() || (it.concerns != nil && it.concerns(c))
+}
+
 func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
-	limited := c.Limited()
 	for _, items := range [][]item{s.items, s.found} {
 		for i := range items {
 			it := &items[i]
-			visible := !limited || (it.concerns != nil && it.concerns(c))
 			summedUp := it.summedUpFor != nil && it.summedUpFor(c)
-			if visible && !summedUp {
+			if it.isVisibleTo(c) && !summedUp && !it.hasStandIn(c) {
 				visit(it)
 			}
 		}

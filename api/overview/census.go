@@ -53,7 +53,9 @@ type census struct {
 	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
 	// client was stopped.
 	contradicted map[uint32][]*fsmpb.Key
-	sourceWait   sourceWait
+	// inKeystores counts the keys that pods hold as keystores, by the name of their pool.
+	inKeystores map[string]int
+	sourceWait  sourceWait
 }
 
 type namespaceCounts struct {
@@ -77,13 +79,14 @@ func takeCensus(view *fsm.View, all *shares.Shares, chain beacon.Finality, now t
 	c := &census{
 		taken: now, index: view.Meta().GetAppliedIndex(), contradicted: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
+		inKeystores: make(map[string]int),
 	}
 	c.countAllocations(view)
 	c.countShares(view, all)
 	c.countRequests(view)
 	c.countClouds(view)
 	c.countUnconfirmedKeys(view)
-	c.findSourceWait(view, chain)
+	c.countWaitingKeys(view, all, chain)
 	c.checkKubernetesClusters(view)
 	c.checkIdentities(view)
 	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
@@ -121,6 +124,9 @@ func (c *census) countAllocations(view *fsm.View) {
 			n.served += len(a.GetKeys())
 		}
 		n.keys[state] += uint64(len(a.GetKeys()))
+		if hasKeystores(a) {
+			c.inKeystores[view.PoolName(a.GetPool())] += len(a.GetKeys())
+		}
 		if !restoring {
 			c.checkQuarantine(a)
 		}

@@ -51,9 +51,9 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil {
 		next.outlook = outlookAt(next.chain.Outlook, next.at, s.cfg.Epoch)
-		next.standstill = next.explainedStandstill(view, s.cfg.Epoch)
+		next.standstill = next.chain.Standstill
 	}
-	if next.chain != nil && next.chain.Problem != "" && next.standstill == nil {
+	if next.chain != nil && next.chain.Problem != "" {
 		items = append(items, item{
 			kind: attention.DutiesUnknown, title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
 			text: withReason("Missed duties and keys that run elsewhere can go unnoticed, and imported keys can stay in quarantine",

@@ -21,24 +21,51 @@ const firstBlockGrace = time.Minute
 // epochsAfterRestore is how long the remote signer may still refuse duties after a restore was confirmed.
 const epochsAfterRestore = 3
 
-// explainedStandstill returns the chain's standstill if the cluster's own keys may be its cause. Otherwise the beacon node is the
-// likelier one.
-func (s *snapshot) explainedStandstill(view *fsm.View, epoch time.Duration) *beacon.Standstill {
-	still := s.chain.Standstill
-	if still == nil {
-		return nil
-	}
-	neverBegan := still.Head == 0 && still.Overdue
-	confirmed := time.UnixMilli(view.Meta().GetRestore().GetConfirmedWallMs())
-	signerWaits := view.RestoreOpen() || s.at.Before(confirmed.Add(epochsAfterRestore*epoch))
-	if neverBegan || s.unchecked > 0 || signerWaits {
-		return still
-	}
-	return nil
+// reasonBehind marks the item about a beacon node whose head is old.
+const reasonBehind = "behind"
+
+func isBeforeGenesis(f *facts) bool { return f.at.Before(f.genesis) }
+
+func awaitsFirstBlock(f *facts) bool {
+	stalled := waiting.Code(f.view.DepositStatus().GetCode()) == waiting.ChainStalled
+	return stalled && f.at.Before(f.genesis.Add(firstBlockGrace))
 }
 
-func (s *snapshot) standstillItems(view *fsm.View) []item {
+// findStandstill is only a guess: beacon nodes that are all stuck look like a chain without blocks.
+func findStandstill(f *facts) explainer {
+	if f.firstItem(attention.ChainWithoutBlocks) == nil {
+		return nil
+	}
+	return func(it *item) explanation {
+		if it.kind == attention.BeaconNode && it.reason != reasonBehind {
+			return explanation{}
+		}
+		return explanation{sentence: "The chain itself may have no blocks: compare with another beacon node."}
+	}
+}
+
+// findReset finds a reset that has stopped the leader.
+func findReset(f *facts) explainer {
+	own := f.firstItem(attention.NetworkReset)
+	leader := f.reports[f.cluster.Leader].OtherGenesis
+	if own == nil || leader == nil || !leader.Stops {
+		return nil
+	}
+	return f.exceptKeystores(explanation{
+		sentence: "The leader's beacon nodes have another genesis time, so the cluster signs and pays nothing.",
+		began:    own.since, standIn: own,
+	})
+}
+
+// standstillItems says that the chain has no blocks, if the cluster's own keys may be the reason.
+func (s *snapshot) standstillItems(view *fsm.View, epoch time.Duration) []item {
 	if s.standstill == nil {
+		return nil
+	}
+	neverBegan := s.standstill.Head == 0 && s.standstill.Overdue
+	confirmed := time.UnixMilli(view.Meta().GetRestore().GetConfirmedWallMs())
+	signerWaits := view.RestoreOpen() || s.at.Before(confirmed.Add(epochsAfterRestore*epoch))
+	if !neverBegan && s.unchecked == 0 && !signerWaits {
 		return nil
 	}
 	const unlessStuck = "Compare with another beacon node, because yours may be stuck. If the blocks must come from these keys, " +
@@ -103,24 +130,4 @@ func (s *snapshot) resetItems() []item {
 		it.text += " Such a beacon node is not used."
 	}
 	return []item{it}
-}
-
-// withoutEffects removes the items that would blame pods or nodes for a chain that has not begun, or that was reset. Their grace
-// periods therefore begin at genesis.
-func (s *snapshot) withoutEffects(view *fsm.View, items []item) []item {
-	leader := s.reports[s.cluster.Leader].OtherGenesis
-	wasReset := leader != nil && leader.Stops
-	stalled := waiting.Code(view.DepositStatus().GetCode()) == waiting.ChainStalled
-	awaitsFirstBlock := stalled && s.at.Before(s.genesis.Add(firstBlockGrace))
-	return slices.DeleteFunc(items, func(it item) bool {
-		switch it.kind {
-		case attention.KeysUnserved, attention.KeysLackCopies, attention.DutiesMissed:
-			return wasReset || s.at.Before(s.genesis)
-		case attention.DepositsWaiting:
-			return wasReset || awaitsFirstBlock
-		case attention.DutiesUnknown, attention.ChainWithoutBlocks, attention.PoolStopped:
-			return wasReset
-		}
-		return false
-	})
 }

@@ -18,6 +18,7 @@ func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention
 			if slices.Contains(objects, items[i].object) {
 				it := items[i]
 				it.summedUpFor = nil
+				it.standIns = nil
 				own.items = append(own.items, it)
 			}
 		}

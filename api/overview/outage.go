@@ -1,19 +1,13 @@
 package overview
 
 import (
-	"slices"
-
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 )
 
 // outageItem returns the item which says that the cluster cannot work, or nil.
 func (s *snapshot) outageItem() *item {
-	i := slices.IndexFunc(s.items, func(it item) bool { return it.kind == attention.NoLeader || it.kind == attention.WritesStalled })
-	if i < 0 {
-		return nil
-	}
-	return &s.items[i]
+	return s.firstItem(attention.NoLeader, attention.WritesStalled)
 }
 
 // outage returns the headline of a cluster that cannot work. It is empty unless an item reports that.

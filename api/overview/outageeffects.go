@@ -1,11 +1,12 @@
 package overview
 
 import (
-	"slices"
+	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // recoveryEpochs is how long the effects of an outage can show: a client needs that long to sign with all its keys again, and the
@@ -22,31 +23,63 @@ func (o *lastOutage) isRecent(now time.Time, epoch time.Duration) bool {
 	return now.Before(o.to.Add(recoveryEpochs * epoch))
 }
 
-// explain keeps the items that follow from an outage from sending the operator to pods. During the outage, its own item stands for
-// them. Afterwards they name the outage first, but keep their advice, because the pod may be at fault after all.
-func (o *lastOutage) explain(s *snapshot, epoch time.Duration) {
-	if it := s.outageItem(); it != nil {
-		if s.at.Sub(o.to) > outageGap {
-			o.from = it.since
-		}
-		o.to = s.at
-		s.items = slices.DeleteFunc(s.items, func(it item) bool {
-			return o.mayExplain(&it) || (it.kind == attention.SigningFailed && !it.since.Before(o.from))
-		})
+// note records a sighting of the item about an outage, which may be nil.
+func (o *lastOutage) note(it *item, now time.Time) {
+	if it == nil {
 		return
 	}
-	if !o.isRecent(s.at, epoch) {
-		return
+	if now.Sub(o.to) > outageGap {
+		o.from = it.since
 	}
-	for i := range s.items {
-		if it := &s.items[i]; o.mayExplain(it) {
-			it.action = "This node had no working leader until " + timeText(o.to) + ". A pod that only lacked the remote signer " +
-				"recovers without a restart. For any other cause: " + it.action
+	o.to = now
+}
+
+func findOutage(f *facts) explainer {
+	own := f.outageItem()
+	if own == nil {
+		return nil
+	}
+	return f.exceptKeystores(explanation{
+		sentence: "This node has no working leader, so the remote signer signs nothing: repair the cluster first.",
+		began:    f.lastOutage.from, standIn: own,
+	})
+}
+
+func findEndedOutage(f *facts) explainer {
+	if f.outageItem() != nil || !f.lastOutage.isRecent(f.at, f.epoch) {
+		return nil
+	}
+	return f.exceptKeystores(explanation{
+		sentence: "This node had no working leader until " + timeText(f.lastOutage.to) +
+			". A pod that only lacked the remote signer recovers without a restart.",
+		began: f.lastOutage.from,
+	})
+}
+
+// exceptKeystores limits a cause that stops the remote signer. A pod with keystores signs without
+// the cluster, unless it must renew a lease.
+func (f *facts) exceptKeystores(e explanation) explainer {
+	return func(it *item) explanation {
+		inKeystores := f.inKeystores[it.object]
+		if namespace, pod, isPod := strings.Cut(it.object, "/"); isPod {
+			if a := f.view.Allocation(namespace, pod); hasKeystores(a) {
+				if a.GetLeaseUntilMs() == 0 {
+					return explanation{}
+				}
+				inKeystores = len(a.GetKeys())
+			}
 		}
+		if inKeystores == 0 {
+			return e
+		}
+		part := e
+		part.standIn = nil
+		part.sentence += " That explains nothing about its " + format.Plural(inKeystores, "key") +
+			" in keystores, unless a lease could not be renewed."
+		return part
 	}
 }
 
-// mayExplain reports whether the item says that a pod does not attest, and has not said so before the outage.
-func (o *lastOutage) mayExplain(it *item) bool {
-	return slices.Contains(blamingPods, it.kind) && !it.since.Before(o.from)
+func hasKeystores(a *fsmpb.Allocation) bool {
+	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && !a.GetRemote()
 }

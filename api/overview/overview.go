@@ -81,7 +81,7 @@ type snapshot struct {
 	gloas   beacon.Fork
 	// genesis is zero if it is unknown.
 	genesis time.Time
-	// standstill is nil unless an item says that the chain has no blocks.
+	// standstill is nil unless the leader's beacon nodes show no recent blocks.
 	standstill *beacon.Standstill
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time
@@ -139,9 +139,10 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
 	next.unused = s.Unused(view)
 	watched := s.watchChain(next, view)
+	known := &facts{snapshot: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
 	if next.outdated(view, now) {
 		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
-		next.found = withoutUnused(next.found, next.unused)
+		next.found = known.withoutImpossible(next.found)
 	}
 	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
@@ -163,12 +164,11 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.mispaidItems(), next.confirmationItems(), next.unverifiedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
-		next.standstillItems(view), next.resetItems(),
+		next.standstillItems(view, s.cfg.Epoch), next.sourceWait.items(), next.resetItems(),
 	)
-	next.items = s.due(now, next.withoutEffects(view, next.sourceWait.replace(items)))
-	s.outage.explain(next, s.cfg.Epoch)
-	next.blameCluster(s.cfg.Epoch)
-	next.blameKubernetes()
+	next.items = s.due(now, known.withoutImpossible(items))
+	s.outage.note(next.outageItem(), now)
+	known.applyCauses()
 	s.last = next
 	return next
 }

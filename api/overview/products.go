@@ -2,7 +2,6 @@ package overview
 
 import (
 	"iter"
-	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -15,11 +14,9 @@ func (s *Service) Unused(view *fsm.View) wire.Unused {
 	return wire.Unused{Validators: hasState && s.cfg.Network == "" && !hasValidatorData(view), Clouds: s.cfg.WithoutClouds}
 }
 
-// withoutUnused omits the items about clouds that are turned off, whose state nothing updates and no command can change. Items about
-// validators always stay.
-func withoutUnused(items []item, unused wire.Unused) []item {
-	return slices.DeleteFunc(items, func(it item) bool { return unused.Clouds && it.kind.Area() == wire.AreaClouds })
-}
+// cloudsAreOff rules out the items about clouds, whose state nothing updates and no command can
+// change. Items about validators always stay.
+func cloudsAreOff(f *facts) bool { return f.unused.Clouds }
 
 func hasValidatorData(view *fsm.View) bool {
 	hasNetwork := view.Meta().GetNetwork() != nil || hasAny(view.Accounts())

@@ -124,8 +124,8 @@ func (s *snapshot) knowsRequestsAt(at time.Time) bool {
 	return true
 }
 
-// cause is what the failed proposals of one item have in common.
-type cause struct {
+// lossCause is what the failed proposals of one item have in common.
+type lossCause struct {
 	pool, namespace string
 	lacks           failure
 	why             wire.MissReason
@@ -136,8 +136,8 @@ type cause struct {
 func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 	chain := cmp.Or(s.chain, &beacon.Summary{})
 	inHour := make(map[string]int)
-	var causes []cause
-	failed := make(map[cause][]beacon.Proposal)
+	var losses []lossCause
+	failed := make(map[lossCause][]beacon.Proposal)
 	add := func(list []beacon.Proposal, lacks failure) {
 		for _, p := range slices.Backward(list) {
 			if s.at.Sub(p.At) > blockMemory {
@@ -151,16 +151,16 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 			if inBlockLost || slices.Contains(needNoItem, explained.Why) {
 				continue
 			}
-			c := cause{p.Pool, p.Namespace, lacks, explained.Why, explained.Refusal}
+			c := lossCause{p.Pool, p.Namespace, lacks, explained.Why, explained.Refusal}
 			if failed[c] == nil {
-				causes = append(causes, c)
+				losses = append(losses, c)
 			}
 			failed[c] = append(failed[c], p)
 		}
 	}
 	add(chain.Missed, noBlock)
 	add(s.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
-	for _, c := range causes {
+	for _, c := range losses {
 		items = append(items, s.proposalItem(c, failed[c]))
 	}
 	return append(items, s.failingPoolItems(inHour, chain.Streaks)...)
@@ -226,7 +226,7 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 }
 
 // proposalItem sums up the failed proposals of one cause, which come newest first. It names their pod if they have only one.
-func (s *snapshot) proposalItem(c cause, failed []beacon.Proposal) item {
+func (s *snapshot) proposalItem(c lossCause, failed []beacon.Proposal) item {
 	last := failed[0]
 	holder := last.Holder
 	if slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return p.Holder != last.Holder }) {

@@ -1,11 +1,11 @@
 package overview
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
 // reviewGrace lets an API server restart without raising an item.
@@ -85,20 +85,22 @@ func (s *snapshot) reviewItems() []item {
 	}}
 }
 
-// blameKubernetes corrects the advice of the items that would blame validator clients while an outage locks pods out.
-func (s *snapshot) blameKubernetes() {
-	o := s.reviewOutage()
-	locksOut := o.hasExpired(s.at) || len(o.withoutKeys) == o.reachable
+// findFailingReviews finds an outage of Kubernetes that locks pods out. Its item stands for none,
+// because pods with other credentials or newer tokens still sign.
+func findFailingReviews(f *facts) explainer {
+	o := f.reviewOutage()
+	locksOut := o.hasExpired(f.at) || len(o.withoutKeys) == o.reachable
 	if o.lasted < reviewGrace || !locksOut {
-		return
+		return nil
 	}
-	effects := []*attention.Kind{attention.DutiesMissed, attention.PoolStopped, attention.KeysUnserved, attention.KeysLackCopies}
-	for i := range s.items {
-		it := &s.items[i]
-		unauthenticated := it.kind == attention.SigningFailed && strings.HasSuffix(it.title, ": unauthenticated")
-		if unauthenticated || slices.Contains(effects, it.kind) {
-			it.action = "Repair Kubernetes first: it does not review the tokens of pods, so working validator clients are refused too."
-			it.command = ""
+	explain := f.exceptKeystores(explanation{
+		sentence: "Repair Kubernetes first: it does not review the tokens of pods, so working validator clients are refused too.",
+		began:    f.at.Add(-o.lasted - reviewGrace), // A member refuses pods before it reports the outage.
+	})
+	return func(it *item) explanation {
+		if it.kind == attention.SigningFailed && it.reason != string(signerreason.Unauthenticated) {
+			return explanation{}
 		}
+		return explain(it)
 	}
 }

@@ -128,6 +128,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if r.Pod == "" {
 			it.object = cmp.Or(r.PodUID, "An unknown caller")
 		}
+		it.reason = r.Reason
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. These duties are missed, unless another pod does them."
@@ -162,18 +163,18 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 	return items
 }
 
-// blameCluster corrects the advice for each pod that misses duties while the cluster could not decide its requests.
-func (s *snapshot) blameCluster(epoch time.Duration) {
-	unserved := map[string]bool{}
-	for _, r := range s.refusals() {
-		if r.Reason == string(signerreason.Unavailable) && !allUnverified(r) && s.at.Sub(r.Last) < 2*epoch {
-			unserved[r.Namespace+"/"+r.Pod] = true
+// findUnanswered finds the pods whose requests the cluster could not decide.
+func findUnanswered(f *facts) explainer {
+	pods := make(map[string]explanation)
+	for _, r := range f.refusals() {
+		pod := r.Namespace + "/" + r.Pod
+		unanswered := r.Reason == string(signerreason.Unavailable) && !allUnverified(r)
+		if unanswered && f.at.Sub(r.Last) < 2*f.epoch {
+			pods[pod] = explanation{
+				sentence: "The cluster could not answer its requests. Check the members first: their disks, and the network between them.",
+				command:  clusterStatus, began: r.First,
+			}
 		}
 	}
-	for i := range s.items {
-		if it := &s.items[i]; it.kind == attention.DutiesMissed && unserved[it.object] {
-			it.action = "The cluster could not answer its requests. Check the members first: their disks, and the network between them."
-			it.command = clusterStatus
-		}
-	}
+	return func(it *item) explanation { return pods[it.object] }
 }

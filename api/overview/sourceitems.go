@@ -1,92 +1,141 @@
 package overview
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/internal/assumed"
-	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/format"
 )
-
-// blamingPods has the kinds of items that send the operator to pods whose keys do not attest.
-var blamingPods = []*attention.Kind{
-	attention.DutiesMissed, attention.PoolStopped, attention.KeysUnserved, attention.KeysLackCopies, attention.PodFailed,
-	attention.PodSkipsDuties,
-}
 
 // sourceWait describes the keys that cannot attest, because the chain stays below their assumed source.
 type sourceWait struct {
-	// assumed is the highest of these sources, or 0 if no key waits.
-	assumed, justified uint64
-	pools              map[string]bool
-	// pods has the pods that use the keys, by "namespace/name".
-	pods map[string]*fsmpb.Pod
+	pools map[string]*assumed.Pool
+	// pods has the pods with waiting keys, by pool.
+	pods map[string][]*fsmpb.Pod
+	// counts has the pools by name, and the pods by "namespace/name".
+	counts map[string]waitCount
 }
 
-// findSourceWait visits every waiting key, so its result is reused with the census.
-func (c *census) findSourceWait(view *fsm.View, chain beacon.Finality) {
-	w := sourceWait{justified: chain.Justified, pools: map[string]bool{}, pods: map[string]*fsmpb.Pod{}}
+// waitCount says how many keys of a pool or a pod wait.
+type waitCount struct {
+	pool         string
+	waiting, all int
+	// first and last are the epochs of the earliest and the latest watermark.
+	first, last uint64
+}
+
+// with adds a key. Its history is nil if it does not wait.
+func (n waitCount) with(pool string, h *fsmpb.SigningHistory) waitCount {
+	n.all++
+	if h == nil {
+		return n
+	}
+	watermark := h.GetAttestation().GetTarget()
+	if n.waiting == 0 || watermark < n.first {
+		n.first = watermark
+	}
+	n.last = max(n.last, watermark)
+	n.pool = pool
+	n.waiting++
+	return n
+}
+
+// mayHaveDuties has the states of the keys about which an item of their pool can be.
+var mayHaveDuties = []fsmpb.KeyState{
+	fsmpb.KeyState_KEY_STATE_FREE, held, fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
+}
+
+// countWaitingKeys visits all keys if one waits, so its result is reused with the census.
+func (c *census) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beacon.Finality) {
 	if chain.At.IsZero() {
 		return
 	}
-	addPod := func(p *fsmpb.Pod) { w.pods[p.GetNamespace()+"/"+p.GetName()] = p }
-	for _, h := range view.AssumedAbove(chain.Justified) {
-		c.rows++
-		if !assumed.Waits(view, h, chain) {
-			continue
-		}
-		k := view.Key(h.GetPubkey())
-		w.assumed = max(w.assumed, h.GetAssumedSource())
-		w.pools[view.PoolOf(k)] = true
-		if k.GetHolder() != nil {
-			addPod(k.GetHolder())
+	w := sourceWait{pools: assumed.ByPool(view, chain), pods: map[string][]*fsmpb.Pod{}, counts: map[string]waitCount{}}
+	if len(w.pools) == 0 {
+		return
+	}
+	waiting := make(map[string]*fsmpb.SigningHistory)
+	for _, p := range w.pools {
+		for _, h := range p.Histories {
+			waiting[string(h.GetPubkey())] = h
 		}
 	}
-	for m := range view.AllPoolPods() {
-		if w.pools[view.PoolName(m.GetPool())] {
-			addPod(m.GetPod())
+	for k := range view.Keys(nil) {
+		c.rows++
+		if slices.Contains(mayHaveDuties, k.GetState()) {
+			pool := view.PoolOf(k)
+			w.counts[pool] = w.counts[pool].with(pool, waiting[string(k.GetPubkey())])
+		}
+	}
+	for h := range all.Holdings(view) {
+		pod := h.Pod.GetNamespace() + "/" + h.Pod.GetName()
+		pool := view.PoolName(h.Pool)
+		for _, pubkey := range h.Keys {
+			w.counts[pod] = w.counts[pod].with(pool, waiting[string(pubkey)])
+		}
+		if w.counts[pod].waiting > 0 {
+			w.pods[pool] = append(w.pods[pool], h.Pod)
 		}
 	}
 	c.sourceWait = w
 }
 
-// replace returns the items with one for the wait, in place of those that blame the pods and pools of the waiting keys.
-func (w sourceWait) replace(items []item) []item {
-	if w.assumed == 0 {
-		return items
+// items returns one item for each pool with waiting keys.
+func (w sourceWait) items() (items []item) {
+	for _, name := range slices.Sorted(maps.Keys(w.pools)) {
+		p := w.pools[name]
+		concerns := func(c *access.Caller) bool {
+			sees := func(pod *fsmpb.Pod) bool { return c.InPool(name) && c.Sees(pod.GetNamespace(), pod.GetName()) }
+			return c.HasPool(name) || slices.ContainsFunc(w.pods[name], sees)
+		}
+		items = append(items, item{
+			kind: attention.SourceNotJustified, object: name, concerns: concerns,
+			title: "Keys of pool " + name + " cannot attest while the chain justifies nothing",
+			text:  p.Text(), action: p.Advice(), command: p.Command(),
+		})
 	}
-	items = slices.DeleteFunc(items, func(it item) bool {
-		return slices.Contains(blamingPods, it.kind) && (w.pools[it.object] || w.pods[it.object] != nil)
-	})
-	return append(items, item{
-		kind: attention.SourceNotJustified, concerns: w.concerns, title: "Keys cannot attest while the chain justifies nothing",
-		text: assumed.Cause(w.assumed, w.justified), action: assumed.Advice, command: assumed.Command + " " + w.keysFlag(),
-	})
+	return items
 }
 
-func (w sourceWait) keysFlag() string {
-	pools := slices.Collect(maps.Keys(w.pools))
-	if len(pools) > 1 {
-		return "--all"
+func findSourceWait(f *facts) explainer {
+	own := make(map[string]*item)
+	for i := range f.items {
+		if it := &f.items[i]; it.kind == attention.SourceNotJustified {
+			own[it.object] = it
+		}
 	}
-	return "--pool " + shell.Join(pools...)
+	startOf := func(epoch uint64) time.Time { return f.genesis.Add(time.Duration(epoch) * f.epoch) } //nolint:gosec // a past epoch
+	return func(it *item) explanation {
+		n := f.sourceWait.counts[it.object]
+		if n.waiting == 0 || it.reason == reasonSync { // A waiting key signs all but attestations.
+			return explanation{}
+		}
+		e := explanation{sentence: n.sentence(it.object), began: startOf(n.first)}
+		if n.waiting == n.all && !it.since.Before(startOf(n.last)) {
+			e.standIn = own[n.pool]
+		}
+		return e
+	}
 }
 
-func (w sourceWait) concerns(c *access.Caller) bool {
-	for pool := range w.pools {
-		if c.HasPool(pool) {
-			return true
-		}
+func (n waitCount) sentence(object string) string {
+	owner := "pod"
+	if object == n.pool {
+		owner = "pool"
 	}
-	for _, p := range w.pods {
-		if c.Sees(p.GetNamespace(), p.GetName()) {
-			return true
-		}
+	verb := "wait"
+	if n.waiting == 1 {
+		verb = "waits"
 	}
-	return false
+	return fmt.Sprintf("%d of the %s's %s %s for the chain to justify an epoch, which no pod can change.",
+		n.waiting, owner, format.Plural(n.all, "key"), verb)
 }

@@ -94,8 +94,7 @@ func (s *snapshot) beaconItems() (items []item) {
 		}
 		r := s.reports[m.ID]
 		for _, p := range r.BeaconProblems {
-			isStill := p.Behind && s.standstill != nil
-			if isStill || r.OtherGenesis.Has(p.Host) { // Another item names the cause.
+			if r.OtherGenesis.Has(p.Host) { // Another item names the cause.
 				continue
 			}
 			it := item{
@@ -108,6 +107,7 @@ func (s *snapshot) beaconItems() (items []item) {
 				it.action = "Check the beacon node."
 			}
 			if p.Behind {
+				it.reason = reasonBehind
 				it.title = "Beacon node " + p.Host + " is behind"
 				it.text = withReason("It does not say that it is syncing, and is used only if no other beacon node serves", p.Detail)
 				it.action = "Check that the beacon node has peers, and that its execution client runs."

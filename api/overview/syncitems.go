@@ -14,12 +14,16 @@ import (
 
 const checkSyncClient = "Check the validator client's log, and that its beacon node has peers and gets blocks in time."
 
+// reasonSync marks the item about missed sync committee duties.
+const reasonSync = "sync"
+
 func (s *snapshot) syncItem(view *fsm.View, g beacon.Group) item {
 	it := item{kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool}
 	if g.Pod != "" {
 		it = podItem(attention.DutiesMissed, &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})
 		it.title = it.object
 	}
+	it.reason = reasonSync
 	it.title += " misses sync committee duties"
 	it.text = fmt.Sprintf("The chain lacks %d of its %d sync committee messages of epoch %d. Each one is penalized.",
 		g.MissedSyncMessages, g.SyncMessages+g.MissedSyncMessages, s.chain.Epoch)

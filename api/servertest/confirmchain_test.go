@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,14 +62,16 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 
 		w.attests = false
 		w.run(4)
-		require.Equal(w, []string{"source-not-justified", "chain-not-finalizing"}, codesOf(w.overview()))
-		item := w.overview().Attention.Items[0]
+		require.Equal(w, []string{"source-not-justified", "pool-stopped", "chain-not-finalizing"}, codesOf(w.overview()))
+		require.Regexp(w, `^1 of the pool's \d+ keys waits .* Check that its pods run`, w.itemOf("pool-stopped", "main").Action)
+		item := w.itemOf("source-not-justified", "main")
 		assumed := w.node.View().SigningHistory(simKey(movedKey)).GetAssumedSource()
 		require.Contains(w, item.Text, fmt.Sprintf("source epoch %d, but the chain has justified only epoch %d", assumed, justified))
 		require.Contains(w, item.Action, "slashed")
 		require.Equal(w, "keysteward keys history confirm-chain --pool main", item.Command)
 		shown := read[wire.Key](w.T, w.get(fmt.Sprintf("/v1/keys/0x%x", simKey(movedKey)))).AssumedSource
 		require.Equal(w, item.Text+" "+item.Action, shown.Problem)
+		require.Equal(w, item.Command, shown.Command)
 		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
 
 		body := fmt.Sprintf(`{"pubkeys":["0x%x"]}`, simKey(movedKey))
@@ -107,6 +110,14 @@ func TestPodOnALaggingBeaconNodeRaisesNoItemAboutTheChain(t *testing.T) {
 	})
 }
 
+func (h *harness) itemOf(code, object string) wire.AttentionItem {
+	h.Helper()
+	items := h.overview().Attention.Items
+	i := slices.IndexFunc(items, func(it wire.AttentionItem) bool { return it.Code == code && it.Object == object })
+	require.NotEqual(h, -1, i, "no %s about %s in %v", code, object, items)
+	return items[i]
+}
+
 func codesOf(o wire.Overview) (codes []string) {
 	for _, item := range o.Attention.Items {
 		codes = append(codes, item.Code)
@@ -136,4 +147,40 @@ func TestAllocationNeedsNoWatermarkOnlyBeforeGenesis(t *testing.T) {
 			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
 		require.Equal(t, want, a.SlashingProtection.BeforeGenesis, untilGenesis)
 	}
+}
+
+func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.finalizes = false
+		w.run(3)
+		justified := w.chain.FinalizedEpoch + 1
+		w.moveKeyIn(nil)
+		require.False(w, w.attestsFrom(justified))
+
+		const secondKey = movedKey + 1
+		pubkey := simKey(secondKey)
+		pod := &fsmpb.Pod{Namespace: "team", Name: "second", Uid: "second"}
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: []byte{0, 0, 0, 1, 1}}}}))
+		fence := w.node.View().Key(pubkey).GetFence()
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: fence, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1}))
+		w.pod, pod = pod, w.pod
+		vote := &fsmpb.SignedAttestation{Source: justified, Target: w.slot / simSlots, SigningRoot: bytes.Repeat([]byte{2}, 32)}
+		w.sign(secondKey, &fsmpb.SigningRequest{AttestationSlot: w.slot, Attestation: vote})
+		w.pod = pod
+		w.run(4)
+
+		for _, pool := range []string{"main", "default"} {
+			item := w.itemOf("source-not-justified", pool)
+			require.Contains(w, item.Text, "1 key of pool "+pool+" cannot attest")
+			require.Equal(w, "keysteward keys history confirm-chain --pool "+pool, item.Command)
+		}
+		ofTeam := w.overview(w.limited(access.RoleViewer, []string{"team"}, nil)).Attention.Items
+		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool { return it.Code != "source-not-justified" })
+		require.Len(w, ofTeam, 1)
+		require.Equal(w, "default", ofTeam[0].Object)
+	})
 }

@@ -78,7 +78,7 @@ func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
 	}
 }
 
-func TestCheckOnAChainWithoutBlocksBlamesNoBeaconNode(t *testing.T) {
+func TestCheckOnAChainWithoutBlocksAlsoNamesTheBeaconNode(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
@@ -93,18 +93,20 @@ func TestCheckOnAChainWithoutBlocksBlamesNoBeaconNode(t *testing.T) {
 		standsStill(90)
 		h.needs("beacon-node")
 		standsStill(0)
-		require.NotContains(h, h.needs("chain-without-blocks")[0].Action, "--without-chain-check", "no check waits")
+		require.NotContains(h, h.needs("beacon-node chain-without-blocks")[1].Action, "--without-chain-check", "no check waits")
 
 		h.imports(foreign(h.T, 1)...)
 		h.confirmOnlyKey("")
 		standsStill(90)
-		it := h.needs("chain-without-blocks")[0]
+		items := h.needs("beacon-node chain-without-blocks")
+		require.Regexp(h, "may have no blocks.*has peers", items[0].Action)
+		it := items[1]
 		require.Contains(h, it.Text, "no blocks after slot 90")
 		require.Contains(h, it.Action, "keys confirm-stopped with --without-chain-check")
 	})
 }
 
-func TestWaitAfterARestoreBlamesNoBeaconNode(t *testing.T) {
+func TestWaitAfterARestoreExplainsAChainWithoutBlocks(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
@@ -122,7 +124,7 @@ func TestWaitAfterARestoreBlamesNoBeaconNode(t *testing.T) {
 		const confirmation = `{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":true}`
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmation).Code)
 		standsStill()
-		require.Contains(h, h.needs("chain-without-blocks")[0].Action, "within three epochs")
+		require.Contains(h, h.needs("beacon-node chain-without-blocks")[1].Action, "within three epochs")
 
 		h.pass(20 * time.Minute)
 		standsStill()

@@ -41,6 +41,7 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		h.needs("token-reviews-fail", h.limited(access.RoleViewer, []string{"team"}, nil))
 
 		h.pass(2 * time.Hour)
+		b.TokenReviews.Lasted += 2 * time.Hour
 		b.Refusals = []wire.SigningRefusals{{Reason: "unauthenticated", Count: 9, First: expiry, Last: time.Now()}}
 		exchange()
 		items = h.needs("token-reviews-fail signing-failed")

@@ -115,6 +115,7 @@ func (p *pod) requirePaidOnce(t *testing.T) {
 func (s *sharedPool) stopChainByRestore() {
 	s.alarms.Must("restore-unconfirmed", "chain-without-blocks", "source-not-justified")
 	s.alarms.May("deposits-stopped", "deposits-waiting", "chain-not-finalizing", "keys-unserved")
+	s.alarms.May("beacon-node", "duties-unknown", "pool-stopped", "pod-failed") // An explanation for them is only a guess.
 	s.alarms.May(dutyAlarms...)
 	s.keysteward(s.T, "backup", "--out", s.Path("backup"))
 	s.keysteward(s.T, "restore", s.Path("backup"), "--force-older", "--yes")
@@ -140,7 +141,6 @@ func (s *sharedPool) followStatus() {
 	stuck := s.Finalized(s.Context())
 	confirmed := s.EpochOf(s.Now())
 	require.Less(s, stuck+3, confirmed, "the chain has not stopped")
-	s.alarms.May("pool-stopped") // The last epoch that was read is still one without attestations.
 	s.follow(advice.Command + " --yes")
 	s.await(s.T, "finality", 6, func() bool { return s.Finalized(s.Context()) >= confirmed })
 	s.logf(s.T, "finality went from epoch %d to %d", stuck, s.Finalized(s.Context()))
