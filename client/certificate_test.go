@@ -65,17 +65,22 @@ func TestClientCertificate(t *testing.T) {
 		require.Less(t, time.Since(began), time.Minute, "the client keeps the old certificate")
 	}
 
-	server.TLS.MaxVersion = tls.VersionTLS12
-	old := httptest.NewUnstartedServer(server.Config.Handler)
-	old.TLS = server.TLS.Clone()
-	old.StartTLS()
-	t.Cleanup(old.Close)
-	config.Servers = []string{old.URL}
-	config.RetryFor = time.Millisecond
-	c, err = New(config)
-	require.NoError(t, err)
-	_, err = c.Cluster(t.Context())
-	require.ErrorContains(t, err, "protocol version")
+	askWithTLS12 := func(suite uint16) error {
+		old := httptest.NewUnstartedServer(server.Config.Handler)
+		old.TLS = server.TLS.Clone()
+		old.TLS.MaxVersion = tls.VersionTLS12
+		old.TLS.CipherSuites = []uint16{suite}
+		old.StartTLS()
+		t.Cleanup(old.Close)
+		config.Servers = []string{old.URL}
+		c, err = New(config)
+		require.NoError(t, err)
+		_, err = c.Cluster(t.Context())
+		return err
+	}
+	require.NoError(t, askWithTLS12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256))
+	require.Equal(t, "alice", (<-seen).Subject.CommonName)
+	require.ErrorContains(t, askWithTLS12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA), "handshake failure")
 
 	for name, spoil := range map[string]func(*Config){
 		"no key":   func(c *Config) { c.KeyFile = "" },

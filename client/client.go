@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/redial"
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
@@ -125,7 +126,7 @@ func newTransport(config Config) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
+	secure := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: outside.CipherSuites(), RootCAs: roots}
 	if len(config.Certificate) > 0 {
 		pair, err := tls.X509KeyPair(config.Certificate, config.Key)
 		if err != nil {

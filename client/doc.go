@@ -25,8 +25,8 @@
 //
 // Requests go only to members: the servers in Config.Servers, and those that one of these servers lists in GET /v1/cluster.
 // A redirect to any other origin, or from https to http, is rejected with ErrRedirect before anything is sent there.
-// Connections use TLS 1.3 with the CAs of Config.CAFile, or else with the system's CAs. Plain http is accepted for loopback
-// addresses only. The proxy settings of the environment are ignored.
+// Connections use TLS 1.3, or TLS 1.2 with forward secrecy and AEAD. They trust the CAs of Config.CAFile, or else the system's.
+// Plain http is accepted for loopback addresses only. The proxy settings of the environment are ignored.
 //
 // # Retries
 //

@@ -370,7 +370,7 @@ func neverSent(err error) bool {
 func failsAlways(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
-	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.3.
+	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.2.
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
 	return untrusted || alert || noTLS || errors.Is(err, ErrDialDenied) || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/keysteward/keysteward/api/internal/tlsport"
 	"github.com/keysteward/keysteward/node/outside"
 )
 
@@ -38,8 +39,10 @@ const (
 // Serve answers requests until ctx ends. It then wakes the requests that are waiting for a state change, waits up to 10
 // seconds for open requests, closes the remaining connections and returns nil. It always closes the listener.
 //
-// With a tlsConfig, TLS 1.3 is required. Without one, Serve uses plain HTTP, and returns [ErrPlainHTTP] unless the address
-// is a loopback address. If Serve is called for several listeners, Config.MaxConnections applies to all of them together.
+// With a tlsConfig, it accepts TLS 1.3, and TLS 1.2 with [outside.CipherSuites], because many
+// gateways offer no more to their backends. Without one, Serve uses plain HTTP, and returns
+// [ErrPlainHTTP] unless the address is a loopback address. If Serve is called for several listeners,
+// Config.MaxConnections applies to all of them together.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	if tlsConfig == nil && !IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()
@@ -56,7 +59,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Conf
 	}
 	limited := s.connections.limitOf(server, ln)
 	served := make(chan error, 1)
-	go func() { served <- listen(server, limited, tlsConfig) }()
+	go func() { served <- tlsport.Serve(server, limited, tlsConfig, outside.CipherSuites(), s.cfg.Logger) }()
 	select {
 	case err := <-served:
 		s.Stop()
@@ -68,15 +71,6 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Conf
 		return fmt.Errorf("serve the API on %s: %w", ln.Addr(), err)
 	}
 	return nil
-}
-
-func listen(server *http.Server, ln net.Listener, tlsConfig *tls.Config) error {
-	if tlsConfig == nil {
-		return server.Serve(ln)
-	}
-	server.TLSConfig = tlsConfig.Clone()
-	server.TLSConfig.MinVersion = tls.VersionTLS13
-	return server.ServeTLS(ln, "", "")
 }
 
 func (s *Server) drain(ctx context.Context, server *http.Server) {

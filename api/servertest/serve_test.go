@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,17 +83,30 @@ func TestServeTLS(t *testing.T) {
 	h := seeded(t)
 	model := httptest.NewTLSServer(nil) // lends its certificate
 	model.Close()
-	address, end := serving(t, h, &tls.Config{Certificates: model.TLS.Certificates, MinVersion: tls.VersionTLS12})
+	address, end := serving(t, h, &tls.Config{Certificates: model.TLS.Certificates, MinVersion: tls.VersionTLS13})
 	transport := model.Client().Transport.(*http.Transport).Clone()
 	client := &http.Client{Transport: transport}
 	require.Equal(t, http.StatusOK, status(t, client, "https://"+address+"/v1/cluster", h.tokens[access.RoleViewer]))
 	transport.CloseIdleConnections()
 
-	transport.TLSClientConfig.MaxVersion = tls.VersionTLS12
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/livez", http.NoBody)
-	require.NoError(t, err)
-	_, err = client.Do(r) //nolint:bodyclose // it fails
-	require.ErrorContains(t, err, "protocol version")
+	connect := func(version, suite uint16) error {
+		config := transport.TLSClientConfig.Clone()
+		config.MinVersion = version
+		config.MaxVersion = version
+		config.CipherSuites = []uint16{suite}
+		conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	require.ErrorContains(t, connect(tls.VersionTLS11, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA), "protocol version")
+	require.Eventually(t, func() bool { return strings.Contains(h.log.String(), `TLS handshake failed`) }, time.Minute, time.Millisecond)
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		isAEAD := strings.Contains(suite.Name, "_GCM_") || strings.Contains(suite.Name, "_POLY1305")
+		want := isAEAD && strings.HasPrefix(suite.Name, "TLS_ECDHE_RSA_") // The certificate has an RSA key.
+		require.Equal(t, want, connect(tls.VersionTLS12, suite.ID) == nil, suite.Name)
+	}
 	require.NoError(t, end())
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/tlsport"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -113,7 +114,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Serve answers requests until the context ends, and closes the listener. Without TLS, only loopback addresses are allowed.
-// Unlike the API, it accepts TLS 1.2, because Teku and Nimbus support nothing newer.
+// It accepts TLS 1.2, because Teku and Nimbus support nothing newer.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config) error {
 	if config == nil && !httpserver.IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()
@@ -128,7 +129,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config)
 		ln = httpserver.LimitConnections(server, ln, s.cfg.MaxConnections)
 	}
 	served := make(chan error, 1)
-	go func() { served <- listen(server, ln, config) }()
+	go func() { served <- tlsport.Serve(server, ln, config, nil, s.cfg.Logger) }()
 	select {
 	case err := <-served:
 		return fmt.Errorf("serve validator clients on %s: %w", ln.Addr(), err)
@@ -143,29 +144,4 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config)
 		return fmt.Errorf("serve validator clients on %s: %w", ln.Addr(), err)
 	}
 	return nil
-}
-
-func listen(server *http.Server, ln net.Listener, config *tls.Config) error {
-	if config == nil {
-		return server.Serve(ln)
-	}
-	server.TLSConfig = withTLS12(config)
-	return server.ServeTLS(ln, "", "")
-}
-
-// withTLS12 returns a copy of the configuration that also accepts TLS 1.2. It does the same for the configurations that
-// GetConfigForClient returns.
-func withTLS12(config *tls.Config) *tls.Config {
-	config = config.Clone()
-	config.MinVersion = tls.VersionTLS12
-	if choose := config.GetConfigForClient; choose != nil {
-		config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			chosen, err := choose(hello)
-			if chosen == nil || err != nil {
-				return nil, err
-			}
-			return withTLS12(chosen), nil
-		}
-	}
-	return config
 }
