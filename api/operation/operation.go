@@ -4,6 +4,7 @@ package operation
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"time"
 
@@ -101,11 +102,16 @@ func New(cfg Config, server httpserver.Config, restAfterProof time.Duration) (*S
 	return s, server.Registry.Register(&nodeCollector{node: server.Node, sealed: server.Sealed, version: cfg.Version})
 }
 
-// metricsReaders admits every role that can read. It also admits requests from a loopback address without credentials,
-// unless their headers show that they came through a proxy.
-var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.Roles, Open: func(r *http.Request) bool {
-	return httpserver.IsLoopback(r.RemoteAddr) && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Forwarded") == ""
-}}}
+// metricsReaders admits every role that can read. Requests from this computer need no credentials.
+var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.Roles, Open: isFromThisComputer}}
+
+// isFromThisComputer accepts only the usual loopback addresses, because proxies use the others for
+// the connections that they pass on: Istio's sidecar has 127.0.0.6, and cannot add a header to TLS.
+func isFromThisComputer(r *http.Request) bool {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	isForwarded := r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != ""
+	return (host == "127.0.0.1" || host == "::1") && !isForwarded
+}
 
 // Routes returns the API operations for operators.
 func (s *Service) Routes() []httpserver.Route {

@@ -333,7 +333,8 @@ func TestMetricsWithoutTokenOnLoopbackOnly(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for remote, status := range map[string]int{
-		"127.0.0.1:5": http.StatusOK, "[::1]:5": http.StatusOK, "127.9.9.9:5": http.StatusOK,
+		"127.0.0.1:5": http.StatusOK, "[::1]:5": http.StatusOK,
+		"127.0.0.6:5": http.StatusUnauthorized, "127.9.9.9:5": http.StatusUnauthorized, "[::6]:5": http.StatusUnauthorized,
 		"10.0.0.1:5": http.StatusUnauthorized, "[2001:db8::1]:5": http.StatusUnauthorized, "": http.StatusUnauthorized,
 	} {
 		h.remote = remote
