@@ -1,8 +1,12 @@
 package access
 
 import (
+	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/failpoint"
 )
 
 // Addresses says whether the provider gives people's addresses: it has the last time at which any member served each kind of
@@ -12,6 +16,24 @@ type Addresses struct {
 	Lacking time.Time `json:"lacking,omitzero"`
 	// Unknown is for sessions with [User.AddressUnknown]. They count as Lacking too.
 	Unknown time.Time `json:"unknown,omitzero"`
+}
+
+// AddressMemory is how long a session or an audit record says something about addresses. They pass
+// to other people, and providers change.
+const AddressMemory = 31 * 24 * time.Hour
+
+// AreGiven reports whether a member has recently served a person with an address.
+func (a Addresses) AreGiven() bool { return failpoint.Now().Sub(a.Given) < AddressMemory }
+
+// IsOnlySubject reports whether the subjects that have used an address are that address itself. A
+// suspension of it then matches the person without UserInfo; see [User.Address].
+func IsOnlySubject(address string, subjects []string) bool {
+	address = strings.ToLower(address)
+	isOther := func(subject string) bool {
+		subject = strings.ToLower(subject) // Unicode case folding would match more than a suspension does.
+		return subject != address
+	}
+	return len(subjects) > 0 && !slices.ContainsFunc(subjects, isOther)
 }
 
 type addressTable struct {

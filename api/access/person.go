@@ -27,7 +27,7 @@ type User struct {
 	ResumeStamp int64 `json:"resumed,omitempty"`
 	// Incomplete means that the provider has left out a claim by which clouds name people, or has failed to give it.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// AddressUnknown means that she has no address because UserInfo has failed. She could not have signed in if any were suspended.
+	// AddressUnknown means that she has no address because UserInfo has failed. A suspended address can bar such people.
 	AddressUnknown bool `json:"addressUnknown,omitempty"`
 	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
 	WantedCloud string `json:"-"`

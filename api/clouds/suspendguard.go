@@ -18,6 +18,7 @@ import (
 
 // While any address is suspended, a person cannot sign in if UserInfo fails to give hers (package signin). With a provider that
 // never gives addresses, such a suspension bars everybody. But a suspension is urgent, so any sign of an address lets it through.
+// So does an address that is known as a subject, which needs no UserInfo.
 
 // holdersTimeout limits the wait for the clusters, because it delays the suspension.
 const holdersTimeout = 3 * time.Second
@@ -26,7 +27,11 @@ const holdersTimeout = 3 * time.Second
 func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 	view := c.Node().View()
 	_, invalid := checkPerson(p.Email, p.Subject)
-	if p.Email == "" || invalid != "" || view.SuspensionNames(p.Email, "") || !s.givesNoAddresses(c, view) {
+	if p.Email == "" || invalid != "" || view.SuspensionNames(p.Email, "") {
+		return nil
+	}
+	isSubject := view.SuspensionsFollowThePerson() && access.IsOnlySubject(p.Email, recordedSubjects(view, p.Email))
+	if isSubject || !s.givesNoAddresses(c, view) {
 		return nil
 	}
 	return problem.New(problem.WrongState, "%s is not suspended, because the identity provider gives no addresses: "+
@@ -40,7 +45,7 @@ func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
 	seen := c.Addresses()
 	hasPeople, hasAddresses := recordedPeople(view)
 	switch {
-	case isRecent(seen.Given) || hasAddresses:
+	case seen.AreGiven() || hasAddresses:
 		return false
 	case isRecent(seen.Lacking):
 		return isRecent(seen.Unknown)
@@ -56,7 +61,8 @@ func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 		if subject == "" || ageOf(a) >= addressMemory {
 			continue
 		}
-		if strings.Contains(a.GetCaller().GetName(), "@") {
+		// A person without an address is recorded under her subject, which can have an @ too.
+		if name := a.GetCaller().GetName(); name != subject && strings.Contains(name, "@") {
 			return true, true
 		}
 		hasPeople = true

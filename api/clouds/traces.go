@@ -16,7 +16,7 @@ import (
 )
 
 // addressMemory is how long an audit record ties an address to a subject. Addresses pass to other people.
-const addressMemory = 31 * 24 * time.Hour
+const addressMemory = access.AddressMemory
 
 func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
 

@@ -147,7 +147,7 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 		return s.failed(c, a, failureCode(err), err), nil
 	}
 	view := c.Node().View()
-	if err := s.provider.checkUserInfo(view, id, a); err != nil {
+	if err := s.provider.checkUserInfo(view, c.Addresses(), id, a); err != nil {
 		tellForm(c, explanationCookie, err.Error())
 		return s.failed(c, a, failureCode(err), err), nil
 	}

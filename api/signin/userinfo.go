@@ -3,26 +3,46 @@ package signin
 import (
 	"slices"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/internal/signinhealth"
 	"github.com/keysteward/keysteward/fsm"
 )
 
 // A failure of UserInfo is no empty answer. But some providers announce an endpoint that never works, and no status tells those
 // from an outage. So a sign-in without an address fails if UserInfo is known to have addresses, or if one is suspended.
-// Otherwise her session says that it is incomplete.
+// Otherwise her session says that it is incomplete. Where the subjects are the addresses, a suspension needs no UserInfo.
 
 // checkUserInfo returns an error if the sign-in cannot go on, because UserInfo has failed.
-func (p *provider) checkUserInfo(v *fsm.View, id *identity, a attempt) error {
+func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identity, a attempt) error {
 	if id.userInfoFailure == "" || !id.user().LacksAddress() {
 		return nil
 	}
 	if p.userInfoHasAddresses.Load() {
 		return p.fail(signinhealth.UserInfoFails, id.userInfoText())
 	}
-	if p.missesAddress(id, a) && suspendsAnAddress(v) {
+	if !p.missesAddress(id, a) || !suspendsAnAddress(v) {
+		return nil
+	}
+	if !subjectsAreAddresses(v, seen, id) {
 		return p.fail(signinhealth.AddressSuspended, id.userInfoText()+", so the address cannot be compared with the suspended ones")
 	}
+	p.health.Pass(signinhealth.AddressSuspended)
 	return nil
+}
+
+// subjectsAreAddresses reports whether her subject is enough to compare her with the suspended
+// addresses. An @ does not show that, because a login name can have one and differ from the address.
+// So each suspended address must be known as its owner's subject, and the provider must give no others.
+func subjectsAreAddresses(v *fsm.View, seen access.Addresses, id *identity) bool {
+	if id.user().Address() == "" || seen.AreGiven() {
+		return false
+	}
+	for s := range v.Suspensions() {
+		if s.GetEmail() != "" && !access.IsOnlySubject(s.GetEmail(), s.GetSubjects()) {
+			return false
+		}
+	}
+	return true
 }
 
 func (id *identity) userInfoText() string {
