@@ -32,6 +32,9 @@ type Config struct {
 	MaxFeatureLevel uint32
 	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
+	// Resolver tells members from names that exist only through a wildcard in the DNS search list. If
+	// it is nil, such names keep a new cluster from being bootstrapped.
+	Resolver Resolver
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
 	// Objection returns why no new cluster may be bootstrapped with this node's settings, or nil. It does not keep the node from

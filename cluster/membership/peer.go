@@ -74,6 +74,7 @@ type peers struct {
 	maxLevel uint32
 	// scale is nil if the number of replicas is not managed.
 	scale     Scale
+	resolver  Resolver
 	report    *Report
 	objection func() error
 	handlers  map[string]http.Handler
@@ -100,6 +101,7 @@ func newPeers(cfg Config) *peers {
 		scale: cfg.Scale, report: cfg.Report, handlers: cfg.Handlers, log: cfg.Logger, verdicts: make(map[string]string),
 	}
 	p.objection = cfg.Objection
+	p.resolver = cfg.Resolver
 	if p.report == nil {
 		p.report = new(Report)
 	}

@@ -26,18 +26,20 @@ func (n probeResult) hasState() bool { return n.err == nil && n.id.Name == n.Nam
 // absent reports whether the node certainly does not exist: its host name does not resolve, or its host refused the
 // connection.
 func (n probeResult) absent() bool {
-	dns, ok := errors.AsType[*net.DNSError](n.err)
-	hasNoName := ok && dns.IsNotFound
-	return hasNoName || errors.Is(n.err, syscall.ECONNREFUSED)
+	return isUnknownName(n.err) || errors.Is(n.err, syscall.ECONNREFUSED)
+}
+
+func isUnknownName(err error) bool {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return ok && dns.IsNotFound
 }
 
 // unreachableIP reports whether the node's address is an IP address that could not be dialed. Such a node may not exist at
 // all, if its address was only derived from the naming pattern. A DNS name is different: if it resolves, the node probably
 // exists.
 func (n probeResult) unreachableIP() bool {
-	host, _, err := net.SplitHostPort(n.Raft)
 	op, dialled := errors.AsType[*net.OpError](n.err)
-	return err == nil && net.ParseIP(host) != nil && dialled && op.Op == "dial"
+	return net.ParseIP(n.host()) != nil && dialled && op.Op == "dial"
 }
 
 // replicaCount is the configured number of replicas.
@@ -179,6 +181,7 @@ const probeInterval = time.Second
 func (s *discovery) probeOthers(ctx context.Context, w replicaCount) []probeResult {
 	if s.othersAt.IsZero() || time.Since(s.othersAt) >= probeInterval {
 		s.others = s.probe(ctx, s.pattern.others(s.founders, w.n))
+		s.ignoreSearchList(ctx, s.others)
 		s.othersAt = time.Now()
 	}
 	return s.others

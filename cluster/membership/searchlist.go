@@ -1,0 +1,75 @@
+package membership
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A resolver appends the domains of its search list to a name that does not exist. If one of them
+// has a wildcard record, every guessed name resolves, and looks like a member that does not answer.
+// So such names are looked up again with a final dot, which turns the search list off. That answer
+// counts only if the founders' names work with a final dot too: a short name needs the search list,
+// and a member that exists would seem absent.
+
+// lookupTimeout allows for one name server that does not answer.
+const lookupTimeout = 15 * time.Second
+
+// Resolver looks up host names, like [net.Resolver].
+type Resolver interface {
+	// LookupNetIP returns a [net.DNSError] with IsNotFound only if the name certainly does not exist.
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
+// ignoreSearchList marks those nodes as absent that did not answer, and whose names exist only
+// through the search list.
+func (p *peers) ignoreSearchList(ctx context.Context, others []probeResult) {
+	if p.resolver == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	hasFullNames := sync.OnceValue(func() bool {
+		return !slices.ContainsFunc(p.founders, func(f Peer) bool { return !p.hasFullName(ctx, f) })
+	})
+	var asked sync.WaitGroup
+	for i, n := range others {
+		if n.err == nil || n.absent() {
+			continue
+		}
+		asked.Go(func() {
+			if !hasFullNames() {
+				return
+			}
+			_, err := p.resolver.LookupNetIP(ctx, "ip", n.host()+".")
+			if isUnknownName(err) {
+				others[i].err = err
+			}
+		})
+	}
+	asked.Wait()
+}
+
+// hasFullName reports whether a node's host is a name that leads to the same machine with and
+// without the search list.
+func (p *peers) hasFullName(ctx context.Context, n Peer) bool {
+	host := n.host()
+	if net.ParseIP(host) != nil || strings.HasSuffix(host, ".") {
+		return false // The search list is never used for these.
+	}
+	exact, err := p.resolver.LookupNetIP(ctx, "ip", host+".")
+	if err != nil {
+		return false
+	}
+	searched, err := p.resolver.LookupNetIP(ctx, "ip", host)
+	return err == nil && slices.ContainsFunc(exact, func(a netip.Addr) bool { return slices.Contains(searched, a) })
+}
+
+func (n Peer) host() string {
+	host, _, _ := net.SplitHostPort(n.Raft)
+	return host
+}
