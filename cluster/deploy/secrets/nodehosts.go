@@ -1,0 +1,55 @@
+package secrets
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/keysteward/keysteward/client/pki"
+)
+
+// AddNodeHosts renews those of the nodes' certificates that lack a name of Plan.Hosts, as after a
+// change of the cluster domain. A node cannot start without its name, so this does not wait for the
+// next [Renew], whose rules it follows. Without the CA or the permission to patch, it only prints a
+// note. Repeating it is safe.
+func AddNodeHosts(ctx context.Context, secrets Patcher, p Plan, now time.Time, output io.Writer) error {
+	if err := p.Check(); err != nil {
+		return err
+	}
+	list, err := p.certificates()
+	if err != nil {
+		return err
+	}
+	r := renewal{store: &store{secrets: secrets, output: output}, patcher: secrets, now: now}
+	var errs []error
+	for _, c := range list {
+		if c.request.Server && !slices.Contains(p.Given, c.secret) {
+			errs = append(errs, r.addHosts(ctx, c, p.Hosts))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (r renewal) addHosts(ctx context.Context, c certificate, hosts []string) error {
+	secret, err := r.get(ctx, c.secret)
+	if err != nil || secret == nil {
+		return err
+	}
+	leaf, err := leafOf(secret)
+	if err != nil {
+		return err
+	}
+	if len(missingHosts(leaf, pki.Request{Hosts: hosts})) == 0 {
+		return nil
+	}
+	err = r.renew(ctx, c)
+	if apierrors.IsForbidden(err) || errors.Is(err, ErrMissing) || errors.Is(err, ErrCertificate) {
+		r.print("NOTE: cannot add the nodes' names to %s (%v): see Certificates in docs/start/kubernetes.md", c.secret, err)
+		return nil
+	}
+	return err
+}
