@@ -310,6 +310,8 @@ func (c *components) membership(maxFeatureLevel uint32) membership.Config {
 		Node: c.node, Link: c.link, API: c.apiURL, Terms: c.depositSettings, Keys: c.sealer.Announced,
 		Founders: c.founders, Report: &c.report, Handlers: c.memberHandlers(), MaxFeatureLevel: maxFeatureLevel, Logger: c.log,
 		Objection: c.certificates.checkAuthorities,
+		// Unlike the C library, Go's resolver finds a name with a final dot in /etc/hosts too.
+		Resolver: &net.Resolver{PreferGo: true, StrictErrors: true},
 	}
 	if c.replicas != nil {
 		cfg.Scale = c.replicas
