@@ -72,7 +72,7 @@ var (
 	ChainWithoutBlocks = declare(Kind{
 		code: "chain-without-blocks", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "the-chain-has-no-blocks",
-		when: "the chain has no recent blocks while keys wait for a check or because of a restore, or it has none an epoch after genesis",
+		when: "a custom network has no recent blocks while keys wait for a check or because of a restore, or it has none an epoch after genesis",
 	})
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: critical, area: wire.AreaCluster,
