@@ -3690,7 +3690,7 @@ paths:
       operationId: metrics
       tags: [cluster]
       summary: Get Prometheus metrics
-      description: No token is needed on loopback, otherwise the role viewer.
+      description: No token is needed from 127.0.0.1 and ::1, otherwise the role viewer.
       responses:
         "200":
           description: Prometheus text format.
