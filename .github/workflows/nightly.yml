@@ -40,7 +40,7 @@ jobs:
           go-version-file: go.mod
           cache: false # The jobs compile different things, so each has its own cache.
       # The build cache also has the inputs that fuzzing has found, so each night continues the last.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/keysteward/tools
@@ -55,7 +55,7 @@ jobs:
           SEED: ${{ inputs.seed }}
       - name: Keep the logs and the failing inputs
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.job }}
           path: |
