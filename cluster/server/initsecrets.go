@@ -63,41 +63,69 @@ func newRenewCertificatesCommand() *cobra.Command {
 	return cmd
 }
 
-// newSecretsCommand returns a command whose flags describe the Secrets of a cluster.
-func newSecretsCommand(run func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error) *cobra.Command {
-	var plan secrets.Plan
-	var source, namespace string
-	cmd := &cobra.Command{
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := plan.Check(); err != nil {
-				return cli.UsageError(err)
-			}
-			if namespace == "" {
-				text, err := os.ReadFile(namespaceFile)
-				if err != nil {
-					return cli.UsageError(errors.New("--namespace is required outside of a pod"))
-				}
-				namespace = strings.TrimSpace(string(text))
-			}
-			config, err := kubernetes.Config(source, nil)
-			if err != nil {
-				return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
-			}
-			client, err := kubeclient.NewCore(config, nil)
-			if err != nil {
-				return fmt.Errorf("--kubernetes: %w", err)
-			}
-			var report strings.Builder
-			err = run(cmd.Context(), client.Secrets(namespace), plan, time.Now(), io.MultiWriter(cmd.OutOrStdout(), &report))
-			steps := strings.FieldsFunc(report.String(), func(r rune) bool { return r == '\n' })
-			cli.SetResult(cmd, map[string]any{"namespace": namespace, "steps": steps})
-			return err
-		},
+// secretsJob is one run of a command that creates or renews Secrets.
+type secretsJob struct {
+	work              func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error
+	plan              secrets.Plan
+	caCopy            secrets.CACopy
+	source, namespace string
+}
+
+func (j *secretsJob) copiesCA() bool { return j.caCopy != secrets.CACopy{} }
+
+func (j *secretsJob) check() error {
+	if (j.caCopy.Secret == "") != (j.caCopy.ConfigMap == "") {
+		return errors.New("--copy-ca-from and --copy-ca-to must be set together")
 	}
+	if j.copiesCA() && j.plan.IsEmpty() {
+		return nil
+	}
+	return j.plan.Check()
+}
+
+func (j *secretsJob) run(cmd *cobra.Command, _ []string) error {
+	if err := j.check(); err != nil {
+		return cli.UsageError(err)
+	}
+	namespace := j.namespace
+	if namespace == "" {
+		text, err := os.ReadFile(namespaceFile)
+		if err != nil {
+			return cli.UsageError(errors.New("--namespace is required outside of a pod"))
+		}
+		namespace = strings.TrimSpace(string(text))
+	}
+	config, err := kubernetes.Config(j.source, nil)
+	if err != nil {
+		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
+	}
+	client, err := kubeclient.NewCore(config, nil)
+	if err != nil {
+		return fmt.Errorf("--kubernetes: %w", err)
+	}
+	var report strings.Builder
+	out := io.MultiWriter(cmd.OutOrStdout(), &report)
+	if !j.plan.IsEmpty() {
+		err = j.work(cmd.Context(), client.Secrets(namespace), j.plan, time.Now(), out)
+	}
+	// A renewal can fail because the CA was replaced, which is when the copy must follow.
+	if j.copiesCA() {
+		copyErr := j.caCopy.Update(cmd.Context(), client.Secrets(namespace), client.ConfigMaps(namespace), out)
+		err = errors.Join(err, copyErr)
+	}
+	steps := strings.FieldsFunc(report.String(), func(r rune) bool { return r == '\n' })
+	cli.SetResult(cmd, map[string]any{"namespace": namespace, "steps": steps})
+	return err
+}
+
+// newSecretsCommand returns a command whose flags describe the Secrets of a cluster.
+func newSecretsCommand(work func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error) *cobra.Command {
+	job := &secretsJob{work: work}
+	plan := &job.plan
+	cmd := &cobra.Command{Args: cobra.NoArgs, RunE: job.run}
 	f := cmd.Flags()
-	f.StringVar(&source, "kubernetes", kubernetes.InCluster, "Kubernetes API: in-cluster or a kubeconfig file")
-	f.StringVar(&namespace, "namespace", "", "namespace of the Secrets (default: the pod's)")
+	f.StringVar(&job.source, "kubernetes", kubernetes.InCluster, "Kubernetes API: in-cluster or a kubeconfig file")
+	f.StringVar(&job.namespace, "namespace", "", "namespace of the Secrets (default: the pod's)")
 	f.StringVar(&plan.Prefix, "prefix", "keysteward", "prefix of the names of all other Secrets")
 	f.StringVar(&plan.KEK, "kek", "", "Secret for the key-encryption key (default: none)")
 	f.StringVar(&plan.APITLS, "api-tls", "", "Secret for the API certificate (default: none)")
@@ -108,5 +136,7 @@ func newSecretsCommand(run func(context.Context, secrets.Patcher, secrets.Plan, 
 	f.DurationVar(&plan.Lifetime, "lifetime", pki.Lifetime, "validity of the nodes' certificates")
 	f.StringVar(&plan.Admin, "admin", "", "name of the first admin (default: none)")
 	f.DurationVar(&plan.AdminLifetime, "admin-lifetime", 90*24*time.Hour, "validity of the admin's certificate")
+	f.StringVar(&job.caCopy.Secret, "copy-ca-from", "", "Secret whose ca.crt is copied for a Gateway (default: none)")
+	f.StringVar(&job.caCopy.ConfigMap, "copy-ca-to", "", "existing ConfigMap that gets that copy")
 	return cmd
 }

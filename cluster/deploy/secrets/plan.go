@@ -39,9 +39,8 @@ type Plan struct {
 // Check validates the plan. Its errors wrap [ErrPlan].
 func (p Plan) Check() error {
 	nodes := p.APITLS != "" || p.RaftTLS != ""
-	wantsNothing := p.KEK == "" && !nodes && p.Admin == ""
 	switch {
-	case p.Prefix == "" || wantsNothing:
+	case p.Prefix == "" || p.IsEmpty():
 		return fmt.Errorf("%w: no Secrets wanted", ErrPlan)
 	case nodes && len(p.Hosts) == 0:
 		return fmt.Errorf("%w: node certificates need host names", ErrPlan)
@@ -49,6 +48,11 @@ func (p Plan) Check() error {
 		return fmt.Errorf("%w: certificate lifetimes must be above 0", ErrPlan)
 	}
 	return p.checkNames()
+}
+
+// IsEmpty reports whether the plan names no Secret.
+func (p Plan) IsEmpty() bool {
+	return p.KEK == "" && p.APITLS == "" && p.RaftTLS == "" && p.Admin == "" && len(p.Given) == 0
 }
 
 func (p Plan) checkNames() error {

@@ -21,6 +21,8 @@ type (
 	Events = Resource[*core.Event, *core.EventList]
 	// Secrets is the client of Secret objects.
 	Secrets = Resource[*core.Secret, *core.SecretList]
+	// ConfigMaps is the client of ConfigMap objects.
+	ConfigMaps = Resource[*core.ConfigMap, *core.ConfigMapList]
 	// ServiceAccounts is the client of ServiceAccount objects.
 	ServiceAccounts = Resource[*core.ServiceAccount, *core.ServiceAccountList]
 	// ResourceQuotas is the client of ResourceQuota objects.
@@ -75,6 +77,11 @@ func (g *Core) Events(namespace string) *Events {
 // Secrets returns the client of secrets in a namespace, or in all if it is empty.
 func (g *Core) Secrets(namespace string) *Secrets {
 	return newResource[core.Secret, core.SecretList](g.client, "secrets", namespace)
+}
+
+// ConfigMaps returns the client of configmaps in a namespace, or in all if it is empty.
+func (g *Core) ConfigMaps(namespace string) *ConfigMaps {
+	return newResource[core.ConfigMap, core.ConfigMapList](g.client, "configmaps", namespace)
 }
 
 // ServiceAccounts returns the client of serviceaccounts in a namespace, or in all if it is empty.
