@@ -38,7 +38,7 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false # The jobs compile different things, so each has its own cache.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/keysteward/tools
@@ -46,6 +46,11 @@ jobs:
             ~/go/pkg/mod
           key: tools-${{ matrix.job }}-${{ hashFiles('go.mod', 'scripts/tools/**', 'cluster/test/upgrade/cluster_test.go') }}
           restore-keys: tools-${{ matrix.job }}-
+      - name: Get micromamba, with which the tests install Traefik
+        if: matrix.job == 'integration'
+        uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - name: Own the files, which tests write from a user namespace
         run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       - run: .ci/run ${{ matrix.job }}

@@ -106,6 +106,8 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 	require.NoError(t, err)
 	out, err := a.kubectl(t, string(crds), "apply", "-f", "-")
 	require.NoError(t, err, out)
+	out, err = a.kubectl(t, "", "apply", "--server-side", "-f", programs.Path(t, "gateway-api")+"/")
+	require.NoError(t, err, out)
 	out, err = a.kubectl(t, "", "wait", "--for=condition=Established", "--timeout=60s", "crd", "--all")
 	require.NoError(t, err, out)
 
@@ -132,6 +134,10 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 	t.Run("public name", func(t *testing.T) {
 		t.Parallel()
 		a.testNewPublicName(t)
+	})
+	t.Run("copy of the CA", func(t *testing.T) {
+		t.Parallel()
+		a.testCACopy(t)
 	})
 	t.Run("scale", func(t *testing.T) {
 		t.Parallel()
@@ -187,6 +193,11 @@ func (a *api) testUpgrades(t *testing.T) {
 	now := metav1.DeletePropagationBackground
 	require.NoError(t, a.admin.BatchV1().Jobs("more").Delete(t.Context(), first[0], metav1.DeleteOptions{PropagationPolicy: &now}))
 	require.Equal(t, first, helm("upgrade"), "created again")
+	a.failJob(t, "more", first[0])
+	require.NotEqual(t, first, helm("upgrade"), "a failed Job is replaced")
+	vanishing := []string{"--set", "initJob.ttlSecondsAfterFinished=600"}
+	earlier := helm("upgrade", vanishing...)
+	require.NotEqual(t, earlier, helm("upgrade", vanishing...), "each upgrade gets the whole time to live")
 	second := helm("upgrade", "--set", "image.tag=v2")
 	require.Len(t, second, 1)
 	require.NotEqual(t, first, second)
@@ -249,7 +260,7 @@ func (a *api) testInitSecrets(t *testing.T) {
 	t.Helper()
 	objects, _ := rendered(t)
 	a.apply(t, objects, "ServiceAccount", "Role", "RoleBinding")
-	kubeconfig := a.accountKubeconfig(t, "keysteward-init")
+	kubeconfig := a.accountKubeconfig(t, namespace, "keysteward-init")
 	args := slices.Clone(templates(t, objects)[job(t, objects)].Spec.Containers[0].Args)
 	args[slices.Index(args, "--kubernetes=in-cluster")] = "--kubernetes=" + kubeconfig
 	require.Eventually(t, func() bool {
@@ -303,10 +314,10 @@ func (a *api) secrets(t *testing.T) map[string]map[string][]byte {
 }
 
 // accountKubeconfig returns a file with a token of a service account.
-func (a *api) accountKubeconfig(t *testing.T, account string) string {
+func (a *api) accountKubeconfig(t *testing.T, in, account string) string {
 	t.Helper()
 	life := int64(600)
-	request, err := a.admin.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), account, &authentication.TokenRequest{
+	request, err := a.admin.CoreV1().ServiceAccounts(in).CreateToken(t.Context(), account, &authentication.TokenRequest{
 		Spec: authentication.TokenRequestSpec{ExpirationSeconds: &life},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)

@@ -288,7 +288,7 @@ func TestRemoteSignerIsReachable(t *testing.T) {
 		open := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
 			return p.Port == 9000
 		})
-		require.Equal(t, s.Name == "keysteward", open, s.Name)
+		require.Equal(t, s.Name != "keysteward-leader", open, s.Name)
 	}
 	isSigner := func(p networkingv1.NetworkPolicyPort) bool {
 		return p.Port != nil && p.Port.String() == "signer"

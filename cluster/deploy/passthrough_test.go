@@ -90,3 +90,17 @@ func TestCredentialsOfOutsideServicesComeFromSecrets(t *testing.T) {
 	_, text = rendered(t, "--set", "beaconApiSecret=null,deposits.executionRpcSecret=null")
 	require.NotContains(t, text, "secretKeyRef", "the values of earlier charts lack both")
 }
+
+func TestBothChartsTakeExtraObjects(t *testing.T) {
+	t.Parallel()
+	const extra = `extraObjects=[{"apiVersion":"v1","kind":"Secret","metadata":{"name":"{{ .Release.Name }}-map"}},` +
+		`"apiVersion: v1\nkind: Secret\nmetadata: {name: {{ .Release.Name }}-text}"]`
+	for path, values := range map[string]string{
+		chart:              "podLabels.a=b",
+		"validators/chart": "pool=p,beaconNode=http://b,feeRecipient=0x" + strings.Repeat("1", 40),
+	} {
+		out, err := run(t, nil, programs.Path(t, "helm"), "template", "r", path, "--set-json", extra, "--set-string", values)
+		require.NoError(t, err, out)
+		require.Subset(t, uniqueNames(t, out), []string{"Secret/r-map", "Secret/r-text"}, path)
+	}
+}

@@ -22,7 +22,10 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-const companyValues = "company/keysteward.yaml"
+const (
+	companyValues = "company/keysteward.yaml"
+	traefikValues = "company/traefik.yaml"
+)
 
 func signInAt(host string) string {
 	return "oidc.issuer=https://id.test,oidc.clientId=k,oidc.redirectUrl=https://" + host + "/v1/session/oidc/callback"
@@ -68,15 +71,18 @@ func TestCertificateHasThePublicNames(t *testing.T) {
 func TestUnusablePublicValuesAreRejected(t *testing.T) {
 	t.Parallel()
 	for values, says := range map[string]string{
-		`publicNames=["https://a.test"]`:                 "without https://",
-		`publicNames=["a.test:443"]`:                     "expected a host name",
-		`publicNames=["*.a.test"]`:                       "expected a host name",
-		`publicNames=["0.0.0.0"]`:                        "expected a host name",
-		`publicNames=["192.0.2.300"]`:                    "expected a host name",
-		`publicNames=["192.0.2.7"],ingress.enabled=true`: "ingress.enabled needs a host name",
-		`service.publicPort=8200`:                        "is the API's port already",
-		`pods=[],allowedNamespaces=["a"]`:                "allowedNamespaces needs pods",
-		`pods=[],leaderService={"type":"LoadBalancer"}`:  "leaderService needs pods",
+		`publicNames=["https://a.test"]`:                         "without https://",
+		`publicNames=["a.test:443"]`:                             "expected a host name",
+		`publicNames=["*.a.test"]`:                               "expected a host name",
+		`publicNames=["0.0.0.0"]`:                                "expected a host name",
+		`publicNames=["192.0.2.300"]`:                            "expected a host name",
+		`publicNames=["192.0.2.7"],ingress.enabled=true`:         "ingress.enabled needs a host name",
+		`httpRoute.enabled=true`:                                 "needs httpRoute.parentRefs",
+		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}]}`: "httpRoute.enabled needs a host name",
+		`httpRoute={"enabled":true,"parentRefs":[{"name":"g"}],"hostnames":["a.test:443"]}`: "without https:// or port",
+		`service.publicPort=8200`:                       "is the API's port already",
+		`pods=[],allowedNamespaces=["a"]`:               "allowedNamespaces needs pods",
+		`pods=[],leaderService={"type":"LoadBalancer"}`: "leaderService needs pods",
 	} {
 		out, err := template(t, "--set-json", values)
 		require.Error(t, err, values)
@@ -86,11 +92,12 @@ func TestUnusablePublicValuesAreRejected(t *testing.T) {
 
 func TestIngressServesThePublicNamesAndForwards(t *testing.T) {
 	t.Parallel()
-	objects, text := rendered(t, "-f", companyValues, "--set-json",
+	objects, text := rendered(t, "-f", companyValues, "-f", traefikValues, "--set-json",
 		`ingress.annotations={"nginx.ingress.kubernetes.io/proxy-buffer-size":"32k"}`)
 	require.Contains(t, text, `KEYSTEWARD_FORWARD_TO_LEADER: "true"`)
 	ingress := only[networkingv1.Ingress](t, objects, "Ingress")
 	require.Equal(t, "HTTPS", ingress.Annotations["nginx.ingress.kubernetes.io/backend-protocol"])
+	require.Equal(t, "0", ingress.Annotations["nginx.ingress.kubernetes.io/proxy-body-size"], "a backup has any size")
 	require.Equal(t, "32k", ingress.Annotations["nginx.ingress.kubernetes.io/proxy-buffer-size"])
 	require.Equal(t, []networkingv1.IngressTLS{{Hosts: []string{"keys.example.org"}, SecretName: "public-tls"}}, ingress.Spec.TLS)
 	require.Len(t, ingress.Spec.Rules, 1)
@@ -110,7 +117,7 @@ func TestValuesForKubeconfigsGrantNothingForValidators(t *testing.T) {
 	require.Empty(t, of[rbacv1.ClusterRole](t, objects, "ClusterRole"))
 	for _, role := range of[rbacv1.Role](t, objects, "Role") {
 		for _, rule := range role.Rules {
-			require.Subset(t, []string{"secrets", "statefulsets"}, rule.Resources, role.Name)
+			require.Subset(t, []string{"secrets", "configmaps", "statefulsets"}, rule.Resources, role.Name)
 		}
 	}
 	require.Len(t, of[corev1.Service](t, objects, "Service"), 2, "no pod would have the leader's label")
@@ -136,7 +143,7 @@ func TestNotesAdviseWhatTheValuesNeed(t *testing.T) {
 	t.Parallel()
 	company := notes(t, "-f", companyValues)
 	require.NotRegexp(t, "seed|mnemonic|deposit|WARNING", company)
-	for _, advice := range []string{"clouds clusters register", "--sso --server https://keys.example.org\n", "TLS 1.3", "No backups"} {
+	for _, advice := range []string{"clouds clusters register", "--sso --server https://keys.example.org\n", "describe httproute", "No backups"} {
 		require.Contains(t, company, advice)
 	}
 	validators := notes(t, "-f", "start/keysteward.yaml")

@@ -86,7 +86,7 @@ func (a *api) testRenewal(t *testing.T, objects []unstructured.Unstructured, ini
 	before := a.secrets(t)
 
 	args := templates(t, objects)["CronJob/keysteward-renew"].Spec.Containers[0].Args
-	args = append(args, "--kubernetes="+a.accountKubeconfig(t, "keysteward-renew"))
+	args = append(args, "--kubernetes="+a.accountKubeconfig(t, namespace, "keysteward-renew"))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, err := run(t, nil, program, args...)
 		require.NoError(c, err, out)

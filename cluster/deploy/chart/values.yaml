@@ -12,7 +12,7 @@ imagePullSecrets: []
 # Name of all objects. Default: the release's name, followed by "-keysteward" unless it contains that.
 nameOverride: ""
 fullnameOverride: ""
-# Additional pod annotations and labels. Reserved: keysteward.io/, and for labels app.kubernetes.io/.
+# Additional annotations and labels of all pods. Reserved: keysteward.io/, and for labels app.kubernetes.io/.
 podAnnotations: {}
 podLabels: {}
 # Security context of all pods. On OpenShift, set the three IDs to auto, so that the platform chooses them.
@@ -67,7 +67,8 @@ maxExitsPerDay: 0
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
-# Followers forward API requests to the leader instead of redirecting them. publicNames and ingress imply it.
+# Followers forward API requests to the leader instead of redirecting them. publicNames, httpRoute, backendTLSPolicy
+# and ingress imply it.
 forwardToLeader: false
 # Serve /assignments without authentication.
 assignmentsPublic: false
@@ -193,15 +194,23 @@ initJob:
   # Validity of the nodes' certificates and of the admin's. A renewal needs a lifetime of at least 10m.
   lifetime: 8760h
   adminLifetime: 2160h
-  # Time after which the finished Job is deleted. Set 0 under Argo CD or Flux, which would create it again and again: it then stays.
-  ttlSecondsAfterFinished: 600
+  # Time after which the finished Job is deleted. 0: it stays. Keep 0 under Argo CD or Flux, which would create it again and
+  # again. Another value must be longer than Helm's --timeout, because Helm 4 fails if the Job vanishes while it waits.
+  ttlSecondsAfterFinished: 0
   annotations: {}
+  # For the pods of this Job and of `renewal`. They are added to podLabels and podAnnotations, and override those.
+  podLabels: {}
+  podAnnotations: {}
+  # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory, or the same as the members if `resources` has a
+  # CPU limit or ephemeral storage.
+  resources: {}
 
 # CronJob that renews the certificates of initJob in the last third of their lifetime, or when they lack a name.
-# It changes no other Secret.
+# It changes no other Secret. For backendTLSPolicy it also copies the API's CA, even with enabled: false.
 renewal:
   enabled: true
-  # Default: every hour, or every minute if a lifetime is shorter than a day.
+  # Default: every hour, or every minute if a lifetime is shorter than a day. Every five minutes if it copies a CA
+  # from a Secret that it does not renew.
   schedule: ""
 
 # Let cert-manager create and renew the certificates; initJob then only creates the key-encryption key.
@@ -228,14 +237,37 @@ resources:
 # Host names or IP addresses at which people reach the API, besides the host of oidc.redirectUrl. The API's certificate gets
 # them all. After an upgrade, the next run of `renewal` adds new ones to the certificate of initJob.
 publicNames: []
-# Ingress for the host of oidc.redirectUrl and the host names in publicNames. Its controller must use TLS 1.3 on both sides:
-# see "Ingress and proxies" in docs/start/kubernetes.md.
+# HTTPRoute of the Gateway API (1.4 or later): see "Gateway" in docs/start/kubernetes.md.
+httpRoute:
+  enabled: false
+  # Gateways with an HTTPS listener that admits routes of this namespace: [{name: public, namespace: gateway, sectionName: https}].
+  parentRefs: []
+  # Default: the host of oidc.redirectUrl and the host names in publicNames.
+  hostnames: []
+  # Limit for a whole request, which would also end event streams and restores. 0s: none. "": the Gateway's own, for one that
+  # rejects the field.
+  timeout: 0s
+  labels: {}
+  annotations: {}
+# BackendTLSPolicy, with which a Gateway uses HTTPS with the members and verifies them.
+backendTLSPolicy:
+  # auto: with httpRoute. true: also for a route of your own.
+  enabled: auto
+  # Name that the members' certificate must have. Default: NAME.NAMESPACE.svc. This and caConfigMap also apply to ingress.traefik.
+  hostname: ""
+  # Your own ConfigMap with the CA of that certificate as ca.crt. Default: NAME-api-ca, into which the Job and the CronJob
+  # copy ca.crt of the API's Secret, whoever issues it.
+  caConfigMap: ""
+# Ingress for the host of oidc.redirectUrl and the host names in publicNames: see "Ingress and proxies" in docs/start/kubernetes.md.
 ingress:
   enabled: false
   # Default: the default class of the Kubernetes cluster.
   className: ""
   # Secret with the certificate that people's browsers get. Default: the controller's own.
   tlsSecret: ""
+  # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm sees that kind, className is
+  # empty or contains "traefik", and service.annotations set no scheme or transport.
+  traefik: auto
   # They are added to the chart's annotations for ingress-nginx, and override those.
   annotations: {}
 
@@ -270,7 +302,11 @@ networkPolicy:
   # Allowed API clients: a list of NetworkPolicyPeer. Default: all.
   apiFrom: []
   # Allowed destinations in addition to other members and DNS: a list of NetworkPolicyEgressRule. Default: all.
+  # They also apply to the Jobs, and must include the Kubernetes API.
   egress: []
+  # Ports through which a service mesh tunnels: 15008 for Istio's ambient mode, 4143 for Linkerd. They are open to the members
+  # and to apiFrom.
+  meshPorts: []
 
 logicalClouds:
   # Create a service account for logical clouds in this Kubernetes cluster; you register it yourself. It has the power
@@ -348,3 +384,5 @@ extraVolumeMounts: []
 # Containers beside each member, such as a KMS plugin. Give an init container `restartPolicy: Always` to start it before the member.
 extraContainers: []
 extraInitContainers: []
+# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for two literal braces.
+extraObjects: []

@@ -4,16 +4,16 @@ oidc:
   issuer: https://id.example.org # EDIT: the issuer URL of your identity provider
   clientId: keysteward # EDIT: the client that you registered there
   secret: oidc
-  redirectUrl: https://keys.example.org/v1/session/oidc/callback # EDIT: only the host; the Ingress serves it
+  redirectUrl: https://keys.example.org/v1/session/oidc/callback # EDIT: only the host; the Gateway serves it
   scopes: [email] # EDIT: [email, groups] for Okta or Dex, [email, profile] for authentik
   contact: platform@example.org # EDIT: whom people without access should ask
   # Who may sign in. The role user gets only the kubeconfigs of the clouds that name the person or her team.
   users:
     - {group: staff, role: user} # EDIT: a group that has all who need kubectl
-ingress:
+httpRoute:
   enabled: true
-  className: nginx # EDIT: one of `kubectl get ingressclass`
-  tlsSecret: public-tls
+  parentRefs:
+    - {name: keysteward, namespace: keysteward-gateway, sectionName: https} # EDIT only if you do not use gateway.yaml
 
 # No pod gets validator keys, so the members may read no pods or nodes.
 pods: []

@@ -433,7 +433,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: keysteward-init-c52bcb50
+  name: keysteward-init-2998fdd2
   namespace: keysteward
   labels:
     app.kubernetes.io/name: keysteward
@@ -442,7 +442,6 @@ metadata:
     app.kubernetes.io/component: init
 spec:
   backoffLimit: 20
-  # Deleted soon, so that another image can be applied under this name.
   ttlSecondsAfterFinished: 600
   template:
     metadata:

@@ -51,3 +51,16 @@ spec:
       served: true
       storage: true
       schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: serverstransports.traefik.io}
+spec:
+  group: traefik.io
+  scope: Namespaced
+  names: {kind: ServersTransport, plural: serverstransports, singular: serverstransport}
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}

@@ -28,6 +28,7 @@ nodeSelector: {disk: ssd}
 tolerations: [{key: a, operator: Exists}]
 networkPolicy:
   apiFrom: [{namespaceSelector: {matchLabels: {a: b}}}]
+  meshPorts: [15008]
   egress: [{to: [{ipBlock: {cidr: 10.0.0.0/8}}]}]
 logicalClouds: {enabled: true}
 metrics:
@@ -48,7 +49,9 @@ podAnnotations: {a: b}
 podLabels: {c: d}
 service: {annotations: {x: "yes"}, publicPort: 443}
 publicNames: [keys.example.org, 192.0.2.7]
-ingress: {enabled: true, className: nginx, tlsSecret: public-tls, annotations: {a: b}}
+httpRoute: {enabled: true, parentRefs: [{name: public, namespace: gateway}], labels: {a: b}, annotations: {c: d}}
+extraObjects: [{apiVersion: v1, kind: ServiceAccount, metadata: {name: "{{ .Release.Name }}-extra"}}]
+ingress: {enabled: true, traefik: true, className: nginx, tlsSecret: public-tls, annotations: {a: b}}
 priorityClassName: high
 imagePullSecrets: [{name: pull}]
 sessionDuration: 1h

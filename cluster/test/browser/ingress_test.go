@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // nginxConfiguration makes one process that writes only into its own folder. The second server gives the provider HTTPS.
@@ -28,7 +27,6 @@ http {
     upstream keysteward { %s }
     server {
         listen %s ssl;
-        if ($host != %s) { return 404; }
         %s
     }
     server {
@@ -41,21 +39,12 @@ http {
     }
 }`
 
-// startIngress runs nginx with the host and the certificate of the chart's Ingress, and with the settings that the manual prints.
-func (in *installation) startIngress() {
+// startNginx runs nginx with the settings that the manual prints.
+func (in *installation) startNginx() {
 	t := in.t
-	var host, secret string
-	require.Eventually(t, func() bool {
-		ingress, err := in.machine.api.NetworkingV1().Ingresses(release).Get(t.Context(), release, metav1.GetOptions{})
-		if err == nil {
-			host = ingress.Spec.Rules[0].Host
-			secret = ingress.Spec.TLS[0].SecretName
-		}
-		return err == nil
-	}, Patience, poll, "there is no Ingress")
 	dir := t.TempDir()
-	for name, text := range in.machine.secret(secret) {
-		writeFile(t, dir, name, text)
+	for _, name := range []string{"tls.crt", "tls.key"} {
+		writeFile(t, dir, name, readFile(t, in.operator.home, name))
 	}
 	writeFile(t, dir, "ca.crt", in.machine.secret("keysteward-api-tls")["ca.crt"])
 	var members strings.Builder
@@ -64,13 +53,13 @@ func (in *installation) startIngress() {
 	}
 	location := strings.Join(printed(t, "docs/start/kubernetes.md", "Ingress and proxies"), "\n")
 	provider := strings.Replace(in.provider, "localhost", "127.0.0.1", 1)
-	file := writeFile(t, dir, "nginx.conf", fmt.Sprintf(nginxConfiguration, &members, in.public, host, location, in.issuer, provider))
+	file := writeFile(t, dir, "nginx.conf", fmt.Sprintf(nginxConfiguration, &members, in.nginx, location, in.issuer, provider))
 
 	nginx := exec.CommandContext(t.Context(), "/usr/sbin/nginx", "-e", "stderr", "-p", dir, "-c", file)
 	nginx.Stderr = t.Output()
 	require.NoError(t, nginx.Start(), "scripts/test/more programs installs nginx")
 	t.Cleanup(func() { _ = nginx.Wait() })
-	awaitListener(t, in.public.String())
+	awaitListener(t, in.nginx.String())
 }
 
 func awaitListener(t *testing.T, address string) {

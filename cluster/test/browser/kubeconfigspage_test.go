@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/pki"
+	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/test/programs"
@@ -30,11 +31,13 @@ const (
 	// addressOnPage is the only part of the page's commands that the test replaces.
 	addressOnPage = "https://keys.example.org"
 	madeUpSecret  = "only-for-this-test"
+	ninasCloud    = `{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: own},
+  spec: {namespace: own, clusters: [acme/eu], users: [nina], identities: {nina: {email: dev-nina@example.org}}, clusterRoles: [view]}}`
 )
 
 // TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed, with its values. Helm, the
-// Kubernetes API, nginx, the provider, the browser and the S3 server are real. [machine] stands in for what runs pods, and
-// [installation.startIngress] for the Ingress controller.
+// Kubernetes API, Traefik, the provider, the browser and the S3 server are real. [machine] stands in for what runs pods.
+// The manual's settings for nginx serve the same members.
 func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	t.Parallel()
 	in := newInstallation(t)
@@ -53,9 +56,14 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 
 	leader := regexp.MustCompile(`keysteward-\d`).FindString(in.run("keysteward cluster status -o json | jq -r .leader"))
 	in.machine.kill(leader)
+	in.updateEndpoints()
 	in.firstKubectl("dev-omar")
 	nina.succeeds(nina.start(getPods))
+	writeFile(t, in.operator.home, "own.yaml", ninasCloud)
+	in.run("keysteward apply -f own.yaml")
+	nina.sees("shop/own") // The page was not loaded again.
 	in.machine.restart(leader)
+	in.updateEndpoints()
 
 	in.startBucket()
 	in.follow(7)
@@ -64,6 +72,23 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 		require.Contains(c, out, ".ksbackup")
 	}, Patience, time.Second)
 	in.firstKubectl("dev-paula")
+	in.run("keysteward tokens create proxies --role admin --out admin.token")
+	in.requireStreamsPass(in.company.url)
+	in.requireStreamsPass("https://" + in.nginx.String())
+}
+
+// requireStreamsPass checks that a proxy holds back no events, and lets a large file reach a member.
+func (in *installation) requireStreamsPass(address string) {
+	curl := fmt.Sprintf(`curl -sS --cacert %q --oauth2-bearer "$(cat admin.token)" `, in.company.caFile)
+	// The stream never ends, so curl fails, at the latest when it cannot write the next heartbeat.
+	require.EventuallyWithT(in.t, func(c *assert.CollectT) {
+		out, _ := in.start(curl + "--no-buffer --max-time 10 " + address + "/v1/events | head -n 1")()
+		require.Contains(c, out, "event: ")
+	}, Patience, time.Second)
+	// A member judges a backup only after its last byte.
+	writeFile(in.t, in.operator.home, "large", strings.Repeat("x", 3<<20))
+	upload := "--upload-file large -H 'Content-Type: " + backup.MediaType + "' "
+	require.Contains(in.t, in.run(curl+upload+address+"/v1/snapshot?dryRun=true"), "not-a-backup")
 }
 
 // installation is what the page's reader has.
@@ -72,14 +97,14 @@ type installation struct {
 	company  *company
 	operator *laptop
 	machine  *machine
-	// public and issuer are where nginx serves Keysteward and the provider, whose own address is provider.
-	public, issuer netip.AddrPort
-	provider       string
+	// public is the address of Traefik. nginx serves Keysteward too, and at issuer the provider, whose own address is provider.
+	public, nginx, issuer netip.AddrPort
+	provider              string
 }
 
 func newInstallation(t *testing.T) *installation {
 	t.Helper()
-	in := &installation{t: t, public: porttest.Reserve(t), issuer: porttest.Reserve(t)}
+	in := &installation{t: t, public: porttest.Reserve(t), nginx: porttest.Reserve(t), issuer: porttest.Reserve(t)}
 	home := t.TempDir()
 	in.company = &company{
 		url: fmt.Sprint("https://localhost:", in.public.Port()), caFile: writePublicCertificate(t, home), providerDir: t.TempDir(),
@@ -101,6 +126,7 @@ func newInstallation(t *testing.T) *installation {
 	writeFile(t, home, "oidc/client-secret", madeUpSecret+"\n")
 	in.editValues(addressOnPage, in.company.url)
 	in.editValues("https://id.example.org", issuer)
+	in.installGatewayAPI()
 	return in
 }
 
@@ -117,10 +143,12 @@ func writePublicCertificate(t *testing.T, dir string) (caFile string) {
 	return writeFile(t, dir, "public-ca.crt", string(authority.PEM()))
 }
 
-func (in *installation) editValues(old, edited string) {
-	values := readFile(in.t, in.operator.home, companyValues)
-	require.Contains(in.t, values, old)
-	writeFile(in.t, in.operator.home, companyValues, strings.ReplaceAll(values, old, edited))
+func (in *installation) editValues(old, edited string) { in.edit(companyValues, old, edited) }
+
+func (in *installation) edit(file, old, edited string) {
+	text := readFile(in.t, in.operator.home, file)
+	require.Contains(in.t, text, old)
+	writeFile(in.t, in.operator.home, file, strings.ReplaceAll(text, old, edited))
 }
 
 // printed returns the indented lines under the heading that begins like this.
@@ -141,9 +169,11 @@ func (in *installation) follow(step int) {
 		case strings.HasPrefix(command, "helm install "):
 			helm := in.start(command)
 			in.machine.runJob()
-			in.startIngress()
+			in.startNginx()
+			in.startTraefik()
 			in.machine.rollOut()
 			in.operator.succeeds(helm)
+			in.updateEndpoints()
 		case strings.HasPrefix(command, "helm upgrade "):
 			helm := in.start(command)
 			in.machine.rollOut()

@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	// release is also the name of the namespace, the StatefulSet and the Ingress.
+	// release is also the name of the namespace, the StatefulSet and the Service.
 	release = "keysteward"
 	poll    = 100 * time.Millisecond
 )

@@ -22,7 +22,7 @@ KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
 KEYSTEWARD_RATE_LIMIT: {{ int .Values.rateLimit | quote }}
 KEYSTEWARD_ASSIGNMENTS_PUBLIC: {{ .Values.assignmentsPublic | quote }}
-{{- if or .Values.forwardToLeader .Values.publicNames (.Values.ingress).enabled }}
+{{- if or .Values.forwardToLeader .Values.publicNames (include "keysteward.proxied" .) }}
 KEYSTEWARD_FORWARD_TO_LEADER: "true"
 {{- end }}
 {{- with .Values.sessionDuration }}

@@ -24,7 +24,8 @@ certificate can have is left out, because a release that has one must still upgr
 {{- define "keysteward.publicHosts" -}}
 {{- $signIn := regexReplaceAll "^https?://|:[0-9]*$" (include "keysteward.signInUrl" .) "" | trimAll "[]" | trimSuffix "." -}}
 {{- $hosts := dict "name" list "ip" list -}}
-{{- range $host := prepend (.Values.publicNames | default list) $signIn -}}
+{{- $routed := and (.Values.httpRoute).enabled (.Values.httpRoute).hostnames -}}
+{{- range $host := concat (list $signIn) (.Values.publicNames | default list) ($routed | default list) -}}
 {{- with include "keysteward.hostKind" (lower $host) -}}
 {{- $_ := set $hosts . (append (get $hosts .) (lower $host) | uniq) -}}
 {{- end -}}
@@ -40,6 +41,19 @@ certificate can have is left out, because a release that has one must still upgr
 {{- end -}}
 {{- if and (.Values.ingress).enabled (not (include "keysteward.publicHosts" . | fromJson).name) -}}
 {{- fail "ingress.enabled needs a host name, not only an IP address: set oidc.redirectUrl or publicNames" -}}
+{{- end -}}
+{{- if (.Values.httpRoute).enabled -}}
+{{- if not .Values.httpRoute.parentRefs -}}
+{{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: GATEWAY, namespace: NAMESPACE}]: `kubectl get gateways -A` lists them" -}}
+{{- end -}}
+{{- if not (include "keysteward.routeHosts" . | fromJsonArray) -}}
+{{- fail "httpRoute.enabled needs a host name, not only an IP address: set oidc.redirectUrl, publicNames or httpRoute.hostnames" -}}
+{{- end -}}
+{{- range .Values.httpRoute.hostnames -}}
+{{- if ne (include "keysteward.hostKind" (lower . | trimPrefix "*.")) "name" -}}
+{{- fail (printf "httpRoute.hostnames %q: expected a host name such as keys.example.org, without https:// or port" .) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- if has (int .Values.service.publicPort) (list 8200 9000) -}}
 {{- fail (printf "service.publicPort %d: 8200 is the API's port already, and 9000 is the signer's; set another one, or 0" (int .Values.service.publicPort)) -}}

@@ -13,18 +13,27 @@ People then sign in with:
 WARNING: oidc.users is empty, so no one can sign in. Add an entry such as {group: staff, role: user}.
 {{- end }}
 {{- end }}
+{{- if (.Values.httpRoute).enabled }}
+
+Point {{ include "keysteward.routeHosts" . | fromJsonArray | join ", " }} at the address of the Gateway. Check that it has accepted the route:
+     kubectl -n {{ $namespace }} describe httproute {{ $name }}
+If it answers 404 or 500, see "Gateway" in docs/start/kubernetes.md.
+{{- else if include "keysteward.hasTlsPolicy" . }}
+
+Send your own route to port 8200 of the Service {{ $name }}: see "Gateway" in docs/start/kubernetes.md.
+{{- end }}
 {{- if (.Values.ingress).enabled }}
 
 Point {{ (include "keysteward.publicHosts" . | fromJson).name | join ", " }} at the address of the Ingress:
      kubectl -n {{ $namespace }} get ingress {{ $name }}
-Its controller must use TLS 1.3 with the pods, or it answers 502, and offer TLS 1.3 to callers:
-see "Ingress and proxies" in docs/start/kubernetes.md.
+Its controller must use HTTPS with the pods, or it answers 400: see "Ingress and proxies" in docs/start/kubernetes.md.
 {{- if not .Values.ingress.tlsSecret }}
 ingress.tlsSecret is not set, so the controller's default certificate must be valid for that address.
 {{- end }}
+{{- else if include "keysteward.proxied" . }}
 {{- else if and $hosts (eq .Values.service.type "ClusterIP") }}
 
-The chart does not expose {{ $hosts }}. Set ingress.enabled, or see "Public address" in docs/start/kubernetes.md.
+The chart does not expose {{ $hosts }}. Set httpRoute.enabled or ingress.enabled, or see "Public address" in docs/start/kubernetes.md.
 {{- else if $hosts }}
 
 Point {{ $hosts }} at the address of the Service:
@@ -34,7 +43,7 @@ It serves the API only on port 8200. For an address without a port, set service.
 {{- end }}
 People's browsers and programs must trust the API's CA: see "Public address" in docs/start/kubernetes.md.
 {{- end }}
-{{- if and $hosts (not (.Values.ingress).enabled) (not .Values.certManager.enabled) }}
+{{- if and $hosts (not (include "keysteward.proxied" .)) (not .Values.certManager.enabled) }}
 {{- if .Values.secrets.apiTls }}
 
 Unless a proxy has a certificate of its own, yours in the Secret {{ .Values.secrets.apiTls }} must be valid for {{ $hosts }}.

@@ -1,51 +1,94 @@
-{{- /* The pod that creates the Secrets, or renews their certificates. */ -}}
+{{- /*
+The template of the pod that creates the Secrets, or renews their certificates. It also copies the API's CA for a Gateway, and
+does only that unless `secrets` is set.
+*/ -}}
 {{- define "keysteward.secretsPod" -}}
 {{- with .root -}}
 {{- $name := include "keysteward.fullname" . -}}
-serviceAccountName: {{ $name }}-{{ $.component }}
-enableServiceLinks: false
-restartPolicy: {{ $.restart }}
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- $labels := mergeOverwrite (dict) .Values.podLabels (.Values.initJob.podLabels | default dict) -}}
+{{- $annotations := mergeOverwrite (dict) .Values.podAnnotations (.Values.initJob.podAnnotations | default dict) -}}
+metadata:
+  labels: {{- include "keysteward.selector" . | nindent 4 }}
+    app.kubernetes.io/component: {{ $.component }}
+    {{- with $labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- with $annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  serviceAccountName: {{ $name }}-{{ $.component }}
+  enableServiceLinks: false
+  restartPolicy: {{ $.restart }}
+  {{- with .Values.imagePullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with .Values.priorityClassName }}
+  priorityClassName: {{ . }}
+  {{- end }}
+  securityContext: {{- include "keysteward.podSecurity" . | nindent 4 }}
+  {{- with .Values.nodeSelector }}
+  nodeSelector: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with .Values.tolerations }}
+  tolerations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  containers:
+    - name: {{ $.component }}
+      image: {{ include "keysteward.image" . | quote }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      args:
+        - server
+        - {{ $.command }}
+        - --kubernetes=in-cluster
+        - --namespace={{ .Release.Namespace }}
+        {{- if $.secrets }}
+        {{- include "keysteward.secretsArguments" . | nindent 8 }}
+        {{- end }}
+        {{- if include "keysteward.caCopy" . }}
+        - --copy-ca-from={{ include "keysteward.secret.apiTls" . }}
+        - --copy-ca-to={{ include "keysteward.caCopy" . }}
+        {{- end }}
+      resources: {{- include "keysteward.jobResources" . | nindent 8 }}
+      securityContext: {{- include "keysteward.containerSecurity" . | nindent 8 }}
+{{- end -}}
+{{- end -}}
+
+{{- define "keysteward.secretsArguments" -}}
+- --prefix={{ include "keysteward.fullname" . }}
+{{- if not .Values.withoutKek }}
+- --kek={{ include "keysteward.secret.kek" . }}
 {{- end }}
-securityContext: {{- include "keysteward.podSecurity" . | nindent 2 }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{- toYaml . | nindent 2 }}
+{{- with include "keysteward.givenSecrets" . }}
+- --given={{ . }}
 {{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{- toYaml . | nindent 2 }}
+{{- if not .Values.certManager.enabled }}
+- --api-tls={{ include "keysteward.secret.apiTls" . }}
+- --raft-tls={{ include "keysteward.secret.raftTls" . }}
+- --hosts={{ include "keysteward.podHosts" . | trim | splitList "\n" | join "," }}
+- --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1{{ with include "keysteward.publicHostList" . }},{{ . }}{{ end }}
+- --lifetime={{ .Values.initJob.lifetime }}
+{{- with include "keysteward.jobAdmin" . }}
+- --admin={{ . }}
+- --admin-lifetime={{ $.Values.initJob.adminLifetime }}
 {{- end }}
-containers:
-  - name: {{ $.component }}
-    image: {{ include "keysteward.image" . | quote }}
-    imagePullPolicy: {{ .Values.image.pullPolicy }}
-    args:
-      - server
-      - {{ $.command }}
-      - --kubernetes=in-cluster
-      - --namespace={{ .Release.Namespace }}
-      - --prefix={{ $name }}
-      {{- if not .Values.withoutKek }}
-      - --kek={{ include "keysteward.secret.kek" . }}
-      {{- end }}
-      {{- with include "keysteward.givenSecrets" . }}
-      - --given={{ . }}
-      {{- end }}
-      {{- if not .Values.certManager.enabled }}
-      - --api-tls={{ include "keysteward.secret.apiTls" . }}
-      - --raft-tls={{ include "keysteward.secret.raftTls" . }}
-      - --hosts={{ include "keysteward.podHosts" . | trim | splitList "\n" | join "," }}
-      - --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1{{ with include "keysteward.publicHostList" . }},{{ . }}{{ end }}
-      - --lifetime={{ .Values.initJob.lifetime }}
-      {{- with include "keysteward.jobAdmin" . }}
-      - --admin={{ . }}
-      - --admin-lifetime={{ $.root.Values.initJob.adminLifetime }}
-      {{- end }}
-      {{- end }}
-    resources:
-      requests: {cpu: 50m, memory: 64Mi}
-      limits: {memory: 256Mi}
-    securityContext: {{- include "keysteward.containerSecurity" . | nindent 6 }}
+{{- end }}
+{{- end -}}
+
+{{- /*
+A CPU limit or ephemeral storage in `resources` is a sign of a quota or a policy. The members' amounts are known to satisfy it,
+with its minimums and ratios. Their devices are left out.
+*/ -}}
+{{- define "keysteward.jobResources" -}}
+{{- $requests := pick (.Values.resources.requests | default dict) "cpu" "memory" "ephemeral-storage" -}}
+{{- $limits := pick (.Values.resources.limits | default dict) "cpu" "memory" "ephemeral-storage" -}}
+{{- if .Values.initJob.resources -}}
+{{- toYaml .Values.initJob.resources -}}
+{{- else if or $limits.cpu (get $limits "ephemeral-storage") (get $requests "ephemeral-storage") -}}
+{{- dict "requests" $requests "limits" $limits | toYaml -}}
+{{- else -}}
+requests: {cpu: 50m, memory: 64Mi}
+limits: {memory: 256Mi}
 {{- end -}}
 {{- end -}}
 

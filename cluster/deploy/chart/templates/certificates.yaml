@@ -22,7 +22,8 @@ spec:
   commonName: Keysteward {{ ternary "API" "Raft" (eq $port "api") }} CA
   secretName: {{ $name }}-{{ $port }}-ca
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  # With a new key, the renewed CA would not match the certificates that it has issued.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {name: {{ $name }}-selfsigned, kind: Issuer}
 ---
 apiVersion: cert-manager.io/v1

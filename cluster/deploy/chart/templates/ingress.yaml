@@ -1,9 +1,14 @@
 {{- if (.Values.ingress).enabled }}
 {{- $name := include "keysteward.fullname" . }}
 {{- $hosts := (include "keysteward.publicHosts" . | fromJson).name }}
-{{- /* A session's cookie does not fit into nginx's default buffer, and a request may wait for a minute. */}}
+{{- /*
+A session's cookie does not fit into nginx's default buffer, and a request may wait for a minute. A backup has any size, and must
+not fill the controller's disk before a member has checked the caller.
+*/}}
 {{- $annotations := dict
   "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS"
+  "nginx.ingress.kubernetes.io/proxy-body-size" "0"
+  "nginx.ingress.kubernetes.io/proxy-request-buffering" "off"
   "nginx.ingress.kubernetes.io/proxy-buffer-size" "16k"
   "nginx.ingress.kubernetes.io/proxy-read-timeout" "120" }}
 apiVersion: networking.k8s.io/v1
@@ -31,5 +36,23 @@ spec:
             pathType: Prefix
             backend:
               service: {name: {{ $name }}, port: {name: api}}
+    {{- end }}
+{{- end }}
+{{- if include "keysteward.configuresTraefik" . }}
+---
+# Without this, Traefik expects the pod's IP address in the certificate. The Service's annotations name it.
+apiVersion: traefik.io/v1alpha1
+kind: ServersTransport
+metadata:
+  name: {{ include "keysteward.fullname" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "keysteward.labels" . | nindent 4 }}
+spec:
+  serverName: {{ include "keysteward.backendName" . | quote }}
+  rootCAs:
+    {{- with (.Values.backendTLSPolicy).caConfigMap }}
+    - configMap: {{ . | quote }}
+    {{- else }}
+    - secret: {{ include "keysteward.secret.apiTls" . | quote }}
     {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
-{{- if .Values.initJob.enabled }}
+{{- $creates := and .Values.initJob.enabled (not (and .Values.certManager.enabled .Values.withoutKek)) }}
+{{- if or $creates (include "keysteward.caCopy" .) }}
 {{- $name := printf "%s-init" (include "keysteward.fullname" .) }}
 apiVersion: v1
 kind: ServiceAccount
@@ -14,12 +15,17 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
 rules:
+  {{- if $creates }}
   # RBAC cannot restrict the names of created objects.
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ include "keysteward.initSecrets" . }}]
     verbs: [get]
+  {{- end }}
+  {{- if include "keysteward.caCopy" . }}
+  {{- include "keysteward.caCopyRules" . | nindent 2 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -31,12 +37,21 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
-{{- $spec := include "keysteward.secretsPod" (dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure") }}
+{{- $pod := include "keysteward.secretsPod" (dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure" "secrets" $creates) }}
+{{- $job := printf "%s-%s" $name ($pod | sha256sum | trunc 8) }}
+{{- /* Helm 4 waits for the Job, so an upgrade replaces one that has failed, or that could delete itself at any moment. */}}
+{{- $failed := false }}
+{{- range lookup "batch/v1" "Job" .Release.Namespace $job | dig "status" "conditions" list }}
+{{- $failed = or $failed (and (eq .type "Failed") (eq .status "True")) }}
+{{- end }}
+{{- if and .Release.IsUpgrade (or $failed .Values.initJob.ttlSecondsAfterFinished) }}
+{{- $job = printf "%s-%s" $name (print $pod .Release.Revision | sha256sum | trunc 8) }}
+{{- end }}
 # Jobs are immutable, so a changed one needs another name.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-{{ $spec | sha256sum | trunc 8 }}
+  name: {{ $job }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
     app.kubernetes.io/component: init
@@ -46,14 +61,9 @@ metadata:
 spec:
   backoffLimit: 20
   {{- with .Values.initJob.ttlSecondsAfterFinished }}
-  # Deleted soon, so that another image can be applied under this name.
   ttlSecondsAfterFinished: {{ int . }}
   {{- end }}
-  template:
-    metadata:
-      labels: {{- include "keysteward.selector" . | nindent 8 }}
-        app.kubernetes.io/component: init
-    spec: {{- $spec | nindent 6 }}
+  template: {{- $pod | nindent 4 }}
 {{- end }}
 
 {{- define "keysteward.initSecrets" -}}

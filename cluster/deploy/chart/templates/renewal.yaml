@@ -11,7 +11,8 @@
 {{- end }}
 {{- end }}
 {{- /* A rule with an empty list of names would cover all Secrets. */}}
-{{- if and $authorities (include "keysteward.renews" .) }}
+{{- $renews := and $authorities (include "keysteward.renews" .) }}
+{{- if or $renews (include "keysteward.caCopy" .) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -26,8 +27,13 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
 rules:
+  {{- if $renews }}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $authorities }}, verbs: [get]}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $certificates }}, verbs: [get, patch]}
+  {{- end }}
+  {{- if include "keysteward.caCopy" . }}
+  {{- include "keysteward.caCopyRules" . | nindent 2 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -40,6 +46,13 @@ subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
 {{- $shortest := minf (include "keysteward.seconds" .Values.initJob.lifetime) (include "keysteward.seconds" .Values.initJob.adminLifetime) }}
+{{- $schedule := "17 * * * *" }}
+{{- if and $renews (lt $shortest 86400.0) }}
+{{- $schedule = "* * * * *" }}
+{{- else if and (include "keysteward.caCopy" .) (or .Values.secrets.apiTls (not $renews)) }}
+{{- /* Another party can change the CA at any time, and the Gateway refuses the members until the copy follows. */}}
+{{- $schedule = "*/5 * * * *" }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -48,7 +61,7 @@ metadata:
   labels: {{- include "keysteward.labels" . | nindent 4 }}
     app.kubernetes.io/component: renew
 spec:
-  schedule: {{ $renewal.schedule | default (ternary "* * * * *" "17 * * * *" (lt $shortest 86400.0)) | quote }}
+  schedule: {{ $renewal.schedule | default $schedule | quote }}
   concurrencyPolicy: Forbid
   startingDeadlineSeconds: 3600
   successfulJobsHistoryLimit: 1
@@ -61,9 +74,5 @@ spec:
       backoffLimit: 1
       # A run that hangs, or whose pod cannot start, must not hold up the later ones.
       activeDeadlineSeconds: 300
-      template:
-        metadata:
-          labels: {{- include "keysteward.selector" . | nindent 12 }}
-            app.kubernetes.io/component: renew
-        spec: {{- include "keysteward.secretsPod" (dict "root" . "component" "renew" "command" "renew-certificates" "restart" "Never") | nindent 10 }}
+      template: {{- include "keysteward.secretsPod" (dict "root" . "component" "renew" "command" "renew-certificates" "restart" "Never" "secrets" $renews) | nindent 8 }}
 {{- end }}

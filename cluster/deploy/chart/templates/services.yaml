@@ -15,6 +15,10 @@ spec:
   ports:
     - {name: api, port: 8200, targetPort: api}
     - {name: raft, port: 8300, targetPort: raft}
+    {{- if (.Values.signer).enabled }}
+    # Validators call each member by its name, and a mesh lets them reach only the ports in this list.
+    - {name: signer, port: 9000, targetPort: signer}
+    {{- end }}
 ---
 # API of all ready members. They redirect to the leader where needed.
 apiVersion: v1
@@ -24,15 +28,15 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "keysteward.labels" . | nindent 4 }}
     app.kubernetes.io/component: api
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  {{- with include "keysteward.serviceAnnotations" . }}
+  annotations: {{- . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "keysteward.selector" . | nindent 4 }}
     app.kubernetes.io/component: server
   ports:
-    - {name: api, port: 8200, targetPort: api{{ if (.Values.ingress).enabled }}, appProtocol: https{{ end }}}
+    - {name: api, port: 8200, targetPort: api{{ if include "keysteward.proxied" . }}, appProtocol: https{{ end }}}
     {{- with .Values.service.publicPort }}
     - {name: public, port: {{ int . }}, targetPort: api}
     {{- end }}

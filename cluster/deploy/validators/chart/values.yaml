@@ -48,6 +48,8 @@ extraEnv: []
 extraVolumeMounts: []
 extraVolumes: []
 extraContainers: []
+# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for two literal braces.
+extraObjects: []
 
 # PodMonitor (monitoring.coreos.com/v1) for the metrics of the proxies.
 podMonitor: {enabled: false, interval: 30s, labels: {}}
@@ -55,7 +57,7 @@ podMonitor: {enabled: false, interval: 30s, labels: {}}
 networkPolicy:
   # Lets other pods reach only the proxy's health port.
   enabled: false
-  # Further allowed traffic to the pods, such as to the client's metrics: a list of NetworkPolicyIngressRule.
+  # Further allowed traffic to the pods, such as to the client's metrics or a mesh's port: a list of NetworkPolicyIngressRule.
   ingress: []
   # Allowed destinations, which must include DNS, the signers and the beacon nodes: a list of NetworkPolicyEgressRule. Default: all.
   # From Gloas on, Vero must also reach the pool's builders.
