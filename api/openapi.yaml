@@ -494,7 +494,9 @@ paths:
         the keys can attest while the chain justifies nothing. If a former signer voted on another
         chain, its key can be slashed. All or none. Refused (409 `wrong-state`) while the beacon
         nodes disagree or their head is before a key's watermark, and if a key has a signed or
-        imported source above the justified epoch. Role: admin.
+        imported source above the justified epoch. With `keystores`, it lowers the source in the
+        slashing protection of all keystores instead, and the watermark is the present epoch.
+        Role: admin.
       parameters:
         - {name: dryRun, in: query, schema: {type: boolean}, description: "Check the confirmation, and change nothing."}
       requestBody:
@@ -4209,6 +4211,13 @@ components:
           description: |
             No earlier holder attested with a later source: usually the justified epoch. If it
             is missing, use the epoch before that of the low watermark.
+        justifiedEpoch: {type: integer, format: int64, description: "The epoch that the chain has justified. Only with `highestJustifiedEpoch`."}
+        highestJustifiedEpoch:
+          type: integer
+          format: int64
+          description: |
+            Set if a beacon node has called a higher epoch justified than the chain has now.
+            `sourceEpoch` is at least this epoch, so the pod cannot attest until the chain justifies it.
         beforeGenesis:
           type: boolean
           description: |
@@ -4781,6 +4790,7 @@ components:
         pubkeys: {type: array, items: {type: string}, description: "At most 1,000."}
         pool: {type: string, description: All keys of this pool that are not retired.}
         all: {type: boolean, description: All keys that are not retired.}
+        keystores: {type: boolean, description: "All pods with keystores. It lowers `highestJustifiedEpoch`, and needs feature level 12."}
     ConfirmedChain:
       type: object
       additionalProperties: false
@@ -4788,6 +4798,12 @@ components:
       properties:
         justifiedEpoch: {type: integer, format: int64}
         headSlot: {type: integer, format: int64}
+        highestJustifiedEpoch:
+          type: integer
+          format: int64
+          description: |
+            Set if a beacon node has called a higher epoch justified than `justifiedEpoch`, so that
+            signers may have followed another chain. Only `keystores` lowers it.
         lowered: {type: integer, description: Keys that can now attest with the justified epoch as their source.}
         unaffected: {type: integer, description: Keys that already could.}
         leftOut: {type: integer, description: "Keys that are not in use, that a pod has as keystores, or whose former signer may still run."}

@@ -69,6 +69,7 @@ var onRecord = map[protoreflect.Name]string{
 	"checkpoint":          "compares replicas and changes nothing",
 	"set_network":         "",
 	"observe_genesis":     "",
+	"observe_justified":   "happens in every epoch",
 	"stage_restore":       "", // the first part of a backup
 	"abandon_restore":     "",
 	"finish_restore":      "",

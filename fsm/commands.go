@@ -117,6 +117,7 @@ var commands = commandTable(
 	row(signingTxn.confirmChain, GenesisLevel, afterRestore, func(*fsmpb.ConfirmChain) subject {
 		return subject{auditaction.KeyConfirmChain, ""}
 	}),
+	row(signingTxn.observeJustified, SplitLevel, duringRestore, nil),
 	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject {
 		return subject{auditaction.SigningPause, ""}
 	}),

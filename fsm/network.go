@@ -101,6 +101,10 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 		// Otherwise a caller that knows no genesis times would delete the evidence of a reset.
 		n = withGenesisTime(n, was.GetGenesisTime())
 	}
+	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
+	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
+		w.meta.HighestJustified = 0 // It counts the epochs of another genesis.
+	}
 	if !proto.Equal(was, n) {
 		w.meta.Network = n
 		w.record(auditaction.NetworkSet, w.meta.GetClusterId(), DescribeNetwork(n)+"; before: "+DescribeNetwork(was))

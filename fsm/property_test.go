@@ -161,6 +161,7 @@ func (s *sequence) step(c *fsmpb.Command) Result {
 	s.ledger.check(s.t, before, c, results[0], s.state)
 	requireOnRecord(s.t, before, c, results[0], s.state, s.single.View())
 	requireNetworkStays(s.t, before.meta.GetNetwork(), c, results[0], s.state.meta.GetNetwork())
+	requireJustifiedStays(s.t, before.meta, c, results[0], s.state.meta)
 	requireSuspensionsStay(s.t, old, c, s.single.View())
 	s.last = results[0]
 	return results[0]
@@ -205,7 +206,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawToken, drawSuspension,
 		drawPods, drawPods, drawLease,
 		drawAllocateToSigner, drawDecide, drawDecide, drawHistory, drawConfirmChain,
-		drawPause, drawActivity, drawNetwork, drawGenesis,
+		drawPause, drawActivity, drawNetwork, drawGenesis, drawJustified,
 	}
 	return rapid.SampledFrom(draws).Draw(t, "kind")(t, w)
 }

@@ -43,6 +43,7 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	w.meta.SeedSearch = nil
 	w.recordRestore(c, old)
 	w.signing().rewindHistories(old)
+	w.meta.HighestJustified = max(w.meta.GetHighestJustified(), old.meta.GetHighestJustified())
 	w.keepPools(old, sameCluster)
 	if sameCluster && w.follows(restoresKeepSafeguards) {
 		w.keepKeystoreBans(old)

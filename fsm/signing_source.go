@@ -86,11 +86,16 @@ type ChainConfirmed struct {
 	Unaffected int
 	// LeftOut counts the keys that another party may still use, and those that are not in use.
 	LeftOut int
+	// HighestJustified is the value of [View.HighestJustified] before the command.
+	HighestJustified uint64
 }
 
 // confirmChain records an operator's confirmation that the keys' former signers followed the chain of the servers' beacon nodes.
 // If one key is refused, none is changed. Repeating the command changes nothing more.
 func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
+	if c.GetKeystores() {
+		return w.confirmKeystores(c)
+	}
 	bounded, counts, refusal := w.planConfirmation(c)
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -112,17 +117,24 @@ func (v *View) ForeseeConfirmation(c *fsmpb.ConfirmChain, wallMS int64) (ChainCo
 	if refusal := refuseDuringRestore(w.meta); refusal != nil {
 		return ChainConfirmed{}, refusal
 	}
+	if refusal := w.requireLevel(max(GenesisLevel, fieldsLevel(fsmpb.NewCommand(c)))); refusal != nil {
+		return ChainConfirmed{}, refusal
+	}
+	if c.GetKeystores() {
+		return w.signing().planKeystoreConfirmation(c)
+	}
 	_, counts, refusal := w.signing().planConfirmation(c)
 	return counts, refusal
 }
 
 // planConfirmation returns the histories that the command changes.
 func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.SigningHistory, counts ChainConfirmed, _ *Refusal) {
+	if refusal := checkConfirmedClock(c); refusal != nil {
+		return nil, counts, refusal
+	}
 	length := c.GetSlotsPerEpoch()
 	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
-	if length == 0 || length > maxSlotsPerEpoch || slot > maxSlot {
-		return nil, counts, refuseSigningClockInvalid(slot, length)
-	}
+	counts.HighestJustified = w.meta.GetHighestJustified()
 	keys, refusal := w.keysToConfirm(c)
 	if refusal != nil {
 		return nil, counts, refusal
@@ -151,6 +163,15 @@ func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.Si
 		}
 	}
 	return bounded, counts, early
+}
+
+func checkConfirmedClock(c *fsmpb.ConfirmChain) *Refusal {
+	length := c.GetSlotsPerEpoch()
+	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
+	if length == 0 || length > maxSlotsPerEpoch || slot > maxSlot {
+		return refuseSigningClockInvalid(slot, length)
+	}
+	return nil
 }
 
 // keysToConfirm returns the keys that the command names, without duplicates.

@@ -17,6 +17,7 @@ func drawConfirmChain(t *rapid.T, w *stateCopy) proto.Message {
 	return &fsmpb.ConfirmChain{
 		All: true, HeadSlot: rapid.Uint64Range(0, 60).Draw(t, "head"), JustifiedEpoch: rapid.Uint64Range(0, 10).Draw(t, "justified"),
 		PresentSlot: rapid.Uint64Range(0, 40).Draw(t, "present"), SlotsPerEpoch: testSlotsPerEpoch,
+		Keystores: w.meta.GetHighestJustified() > 0 && rapid.Bool().Draw(t, "keystores"),
 	}
 }
 

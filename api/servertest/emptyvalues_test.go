@@ -54,7 +54,7 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 var mayBeEmpty = map[string]string{
 	"AllocationRequest":     "namespace pod podUid recipient remoteSigner shrink slashingProtection",
 	"Builder":               "authData maxExecutionPaymentGwei",
-	"ChainConfirmation":     "all pool pubkeys",
+	"ChainConfirmation":     "all keystores pool pubkeys",
 	"CloudIdentity":         "email group subject",
 	"CloudUser":             "type",
 	"ClusterDescription":    "spec",

@@ -86,31 +86,34 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 		}
 	}
 	w.BeforeGenesis = !mayHaveSigned && w.Slot == 0
-	w.SourceEpoch = s.sourceEpoch(ctx, view, a, max(w.Slot, chain.slotAt(time.Now())))
+	s.addSourceEpoch(ctx, view, a, &w)
 	return w
 }
 
 // justifiedTimeout is how long an allocation request waits for the beacon node to report the justified epoch.
 const justifiedTimeout = 2 * time.Second
 
-// sourceEpoch returns the source epoch for the low watermarks. It is an upper bound for the source of every attestation that
-// the keys' previous holders can have signed up to the given slot. The bound is the chain's justified epoch or the highest
-// signed or assumed source in the keys' histories, whichever is higher.
+// addSourceEpoch sets the source epoch for the low watermarks. It is an upper bound for the source
+// of every attestation that the keys' previous holders can have signed on a chain that a beacon
+// node of the servers has followed.
 //
-// The result is nil if the justified epoch is unknown. The pod that receives the keys then assumes the highest possible source
-// epoch. That is safe, but the pod cannot attest while the chain fails to justify new epochs.
-func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
+// It sets none if the justified epoch is unknown. The pod that receives the keys then assumes the
+// highest possible source epoch. That is safe, but the pod cannot attest while the chain fails to
+// justify new epochs.
+func (s *Service) addSourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, w *wire.SlashingProtection) {
 	if s.cfg.JustifiedEpoch == nil {
-		return nil
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, justifiedTimeout)
 	defer cancel()
-	source, err := s.cfg.JustifiedEpoch(ctx, uint64(slot-slot%s.cfg.Chain.SlotsPerEpoch)) //nolint:gosec // not negative
+	slot := max(w.Slot, s.cfg.Chain.slotAt(time.Now()))
+	justified, err := s.cfg.JustifiedEpoch(ctx, uint64(slot-slot%w.SlotsPerEpoch)) //nolint:gosec // not negative
 	if err != nil {
-		return nil // The controller for exits logs and measures failures of the beacon node.
+		return // The controller for exits logs and measures failures of the beacon node.
 	}
-	for _, pubkey := range a.GetKeys() {
-		source = max(source, fsm.LowestSource(view.SigningHistory(pubkey)))
+	w.SourceEpoch = new(httpserver.Int(view.KeystoreSource(a.GetKeys(), justified)))
+	if highest := view.HighestJustified(); highest > justified {
+		w.JustifiedEpoch = httpserver.Int(justified)
+		w.HighestJustifiedEpoch = httpserver.Int(highest)
 	}
-	return new(httpserver.Int(source))
 }

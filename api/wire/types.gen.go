@@ -1999,6 +1999,9 @@ type ChainConfirmation struct {
 	// All All keys that are not retired.
 	All bool `json:"all,omitempty,omitzero"`
 
+	// Keystores All pods with keystores. It lowers `highestJustifiedEpoch`, and needs feature level 12.
+	Keystores bool `json:"keystores,omitempty,omitzero"`
+
 	// Pool All keys of this pool that are not retired.
 	Pool string `json:"pool,omitempty,omitzero"`
 
@@ -2426,8 +2429,12 @@ type Confirmation struct {
 
 // ConfirmedChain defines model for ConfirmedChain.
 type ConfirmedChain struct {
-	HeadSlot       int64 `json:"headSlot"`
-	JustifiedEpoch int64 `json:"justifiedEpoch"`
+	HeadSlot int64 `json:"headSlot"`
+
+	// HighestJustifiedEpoch Set if a beacon node has called a higher epoch justified than `justifiedEpoch`, so that
+	// signers may have followed another chain. Only `keystores` lowers it.
+	HighestJustifiedEpoch int64 `json:"highestJustifiedEpoch,omitempty,omitzero"`
+	JustifiedEpoch        int64 `json:"justifiedEpoch"`
 
 	// LeftOut Keys that are not in use, that a pod has as keystores, or whose former signer may still run.
 	LeftOut int `json:"leftOut"`
@@ -4713,7 +4720,14 @@ type SlashingProtection struct {
 	// GenesisTime In Unix seconds.
 	GenesisTime           int64  `json:"genesisTime"`
 	GenesisValidatorsRoot string `json:"genesisValidatorsRoot"`
-	SecondsPerSlot        int64  `json:"secondsPerSlot"`
+
+	// HighestJustifiedEpoch Set if a beacon node has called a higher epoch justified than the chain has now.
+	// `sourceEpoch` is at least this epoch, so the pod cannot attest until the chain justifies it.
+	HighestJustifiedEpoch int64 `json:"highestJustifiedEpoch,omitempty,omitzero"`
+
+	// JustifiedEpoch The epoch that the chain has justified. Only with `highestJustifiedEpoch`.
+	JustifiedEpoch int64 `json:"justifiedEpoch,omitempty,omitzero"`
+	SecondsPerSlot int64 `json:"secondsPerSlot"`
 
 	// Slot No earlier holder signed with these keys for a later slot; 0 if there was none.
 	Slot          int64 `json:"slot"`

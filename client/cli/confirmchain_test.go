@@ -1,11 +1,17 @@
 package cli
 
 import (
+	"encoding/json"
+	"io"
+	"maps"
 	"net/http"
+	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -43,4 +49,78 @@ func TestConfirmChainChangesNothingWithoutTheOperatorsWord(t *testing.T) {
 	require.Equal(t, "3 keys can now attest with source epoch 6; 1 already could\n", got.out)
 	require.Contains(t, got.err, "2 keys left out")
 	require.EqualValues(t, 1, confirmations.Load())
+}
+
+func TestConfirmChainNamesAHigherJustifiedEpochBeforeItAsks(t *testing.T) {
+	t.Parallel()
+	const command = "keys history confirm-chain"
+	const warning = "called epoch 20 justified, but the chain has justified only epoch 6"
+	cluster := clienttest.Start(t, 1)
+	var highest, confirmations atomic.Int64
+	highest.Store(20)
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/confirm-chain") {
+			return false
+		}
+		var body wire.ChainConfirmation
+		assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
+		answer := wire.ConfirmedChain{JustifiedEpoch: 6, HighestJustifiedEpoch: highest.Load()}
+		if !body.Keystores {
+			answer.Lowered = 1
+		}
+		if !r.URL.Query().Has("dryRun") {
+			confirmations.Add(1)
+			highest.Store(0)
+		}
+		clienttest.Answer(w, answer)
+		return true
+	}
+	sh := at(cluster)
+	sh.rejects(t, command+" --all --keystores", ExitUsage, "exactly one of")
+	sh.export("KEYSTORES=true").rejects(t, command, ExitUsage, "exactly one of")
+	for _, flag := range []string{" --all", " --keystores"} {
+		got := sh.run(t, strings.Fields(command+flag)...)
+		require.Equal(t, ExitUsage, got.code)
+		require.Contains(t, got.err, warning)
+	}
+	require.Zero(t, confirmations.Load())
+	for _, says := range []string{"lowered from epoch 20 to 6", "nothing to lower"} {
+		got := sh.run(t, strings.Fields(command+" --keystores --yes")...)
+		require.Zero(t, got.code, got.err)
+		require.Contains(t, got.out, says)
+		require.EqualValues(t, 1, confirmations.Load())
+	}
+}
+
+func TestConfirmChainFailsBelowItsFeatureLevel(t *testing.T) {
+	t.Parallel()
+	sh := at(clienttest.Start(t, 1))
+	sh.rejects(t, "keys history confirm-chain --all --yes", ExitFailure, "needs feature level 11")
+	sh.rejects(t, "keys history confirm-chain --keystores --yes", ExitFailure, "needs feature level 12")
+}
+
+func TestAllocateWarnsOfAFileThatStopsAttestations(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	dir := t.TempDir()
+	args := allocateArgs(filepath.Join(dir, "keys"), "a", "1", "teku",
+		"--quiet", "--slashing-protection", filepath.Join(dir, "protection.json"))
+	got := at(cluster).run(t, args...)
+	require.Zero(t, got.code, got.err)
+	require.NotContains(t, got.err, "justified")
+
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		answer := httptest.NewRecorder()
+		cluster.Serve(node, answer, r)
+		maps.Copy(w.Header(), answer.Header())
+		w.Header().Del("Content-Length")
+		w.WriteHeader(answer.Code)
+		const epochs = `"highestJustifiedEpoch":20,"justifiedEpoch":6,"genesisTime"`
+		_, _ = io.WriteString(w, strings.Replace(answer.Body.String(), `"genesisTime"`, epochs, 1))
+		return true
+	}
+	got = at(cluster).run(t, args...)
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.err, "called epoch 20 justified, but the chain has justified only epoch 6")
+	require.Contains(t, got.err, "until the chain justifies epoch 20. Voting without the file can get its keys slashed")
 }

@@ -21,6 +21,8 @@ var (
 
 	NetworkObserve = declare("network.observe", Plain, "Genesis time recorded")
 	NetworkSet     = declare("network.set", Plain, "Network corrected")
+
+	KeystoresConfirmChain = declare("network.confirm-chain", Plain, "Chain of pods with keystores confirmed")
 )
 
 // These actions concern encryption and access.

@@ -222,6 +222,10 @@ func (x *ConfirmChain) asField() isCommand_Body {
 	return &Command_ConfirmChain{ConfirmChain: x}
 }
 
+func (x *ObserveJustified) asField() isCommand_Body {
+	return &Command_ObserveJustified{ObserveJustified: x}
+}
+
 func (x *PauseSigning) asField() isCommand_Body {
 	return &Command_PauseSigning{PauseSigning: x}
 }

@@ -283,6 +283,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
+	warnOfHigherSource(cmd, set.Allocation.SlashingProtection)
 	settingsWritten, err := f.writeProposer(cmd, set.Allocation)
 	if err != nil {
 		return err
@@ -352,6 +353,17 @@ func (f *allocateFlags) protect(a *kit.App, held wire.Allocation) error {
 		return fmt.Errorf("--slashing-protection: %w", err)
 	}
 	return interchange.Write(f.slashingProtection, data)
+}
+
+// warnOfHigherSource explains a file that keeps the pod from attesting, so that nobody omits it.
+func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
+	if file.HighestJustifiedEpoch == 0 {
+		return
+	}
+	kit.Warn(cmd, fmt.Sprintf("a beacon node has called epoch %d justified, but the chain has "+
+		"justified only epoch %d. With the file of --slashing-protection, this pod cannot attest "+
+		"until the chain justifies epoch %[1]d. Voting without the file can get its keys slashed: "+
+		`see "Keys wait for the chain" in the runbook`, file.HighestJustifiedEpoch, file.JustifiedEpoch))
 }
 
 func (f *allocateFlags) importsIntoPrysm() bool {

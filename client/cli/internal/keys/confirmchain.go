@@ -14,17 +14,20 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// typeInvalidField is the answer of a server that does not know a field of the request.
+const typeInvalidField = "invalid-field"
+
 type confirmChainFlags struct {
 	kit.Connection
 
-	pool     string
-	all, yes bool
+	pool                string
+	all, keystores, yes bool
 }
 
 func confirmChainCommand(a *kit.App) *cobra.Command {
 	f := &confirmChainFlags{}
 	cmd := &cobra.Command{
-		Use:   "confirm-chain (PUBLICKEY… | --pool NAME | --all)",
+		Use:   "confirm-chain (PUBLICKEY… | --pool NAME | --all | --keystores)",
 		Short: "Let moved or restored keys attest on a chain that justifies nothing",
 		Long: `Confirm that the former signers of keys followed the chain of the servers' beacon nodes.
 
@@ -40,6 +43,10 @@ It is refused while the beacon nodes disagree or their head is before a key's wa
 a key's history has a source above the justified epoch. It leaves out keys that are not in use,
 that a pod has as keystores, or whose former signer is not confirmed to be stopped.
 
+--keystores confirms the same for all pods that have or had keystores. The file of allocate
+--slashing-protection has the highest epoch that a beacon node has ever called justified as its
+source. This lowers it to the epoch that the chain has justified now.
+
 ` + kit.ExitHelp,
 		Example: "  keysteward keys history confirm-chain --pool genesis",
 		RunE:    func(cmd *cobra.Command, keys []string) error { return f.run(cmd, a, keys) },
@@ -47,8 +54,10 @@ that a pod has as keystores, or whose former signer is not confirmed to be stopp
 	f.AddTo(cmd, kit.DefaultTimeout)
 	kit.AddPoolFlag(cmd, &f.pool, "confirm for all keys of this pool")
 	cmd.Flags().BoolVar(&f.all, "all", false, "confirm for all keys of the cluster")
+	cmd.Flags().BoolVar(&f.keystores, "keystores", false, "confirm for all pods with keystores")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	kit.WithoutVariable(cmd, "all")
+	kit.WithoutVariable(cmd, "keystores")
 	kit.WithoutVariable(cmd, "yes")
 	return takeKeys(a, cmd, severalKeys)
 }
@@ -65,18 +74,46 @@ func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) e
 	defer c.Close()
 	// One key that disproves the confirmation must stop all requests.
 	result, err := confirmChain(cmd.Context(), c, requests, true)
-	if client.IsType(err, client.TypeNotFound) && f.all {
+	lacksRoute := client.IsType(err, client.TypeNotFound) && (f.all || f.keystores)
+	lacksField := client.IsType(err, typeInvalidField) && f.keystores
+	if lacksRoute || lacksField {
 		return fmt.Errorf("%w: upgrade the servers", err)
 	}
 	if err != nil {
 		return err
 	}
-	if result.Lowered > 0 {
+	if result.HighestJustifiedEpoch > 0 {
+		kit.Warn(cmd, fmt.Sprintf("a beacon node has called epoch %d justified, but the chain has "+
+			"justified only epoch %d: a signer that followed that node has voted on another chain",
+			result.HighestJustifiedEpoch, result.JustifiedEpoch))
+	}
+	if result.Lowered > 0 || (f.keystores && result.HighestJustifiedEpoch > 0) {
 		if err := f.ask(cmd, a, result); err != nil {
 			return err
 		}
 		result, err = confirmChain(cmd.Context(), c, requests, false)
 	}
+	if f.keystores {
+		return f.reportKeystores(cmd, result, err)
+	}
+	return f.reportKeys(cmd, result, err)
+}
+
+func (f *confirmChainFlags) reportKeystores(cmd *cobra.Command, result wire.ConfirmedChain, err error) error {
+	if err != nil {
+		return err
+	}
+	fields := kit.Fields{"justifiedEpoch": result.JustifiedEpoch, "highestJustifiedEpoch": result.HighestJustifiedEpoch}
+	if result.HighestJustifiedEpoch == 0 {
+		f.Done(cmd, fields, "nothing to lower: no epoch above %d is recorded as justified", result.JustifiedEpoch)
+		return nil
+	}
+	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d",
+		result.HighestJustifiedEpoch, result.JustifiedEpoch)
+	return nil
+}
+
+func (f *confirmChainFlags) reportKeys(cmd *cobra.Command, result wire.ConfirmedChain, err error) error {
 	if err != nil {
 		return fmt.Errorf("%s confirmed before a failure: %w", format.Plural(result.Lowered, "key"), err)
 	}
@@ -95,12 +132,12 @@ func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) e
 }
 
 func (f *confirmChainFlags) requests(keys []string) (list []wire.ChainConfirmation, _ error) {
-	ways := slices.DeleteFunc([]bool{len(keys) > 0, f.pool != "", f.all}, func(given bool) bool { return !given })
+	ways := slices.DeleteFunc([]bool{len(keys) > 0, f.pool != "", f.all, f.keystores}, func(given bool) bool { return !given })
 	if len(ways) != 1 {
-		return nil, kit.Usagef("keys history confirm-chain needs exactly one of public keys, --pool and --all")
+		return nil, kit.Usagef("keys history confirm-chain needs exactly one of public keys, --pool, --all and --keystores")
 	}
 	if len(keys) == 0 {
-		return []wire.ChainConfirmation{{Pool: f.pool, All: f.all}}, nil
+		return []wire.ChainConfirmation{{Pool: f.pool, All: f.all, Keystores: f.keystores}}, nil
 	}
 	for batch := range slices.Chunk(keys, client.MaxConfirmedKeys) {
 		list = append(list, wire.ChainConfirmation{Pubkeys: batch})
@@ -117,7 +154,11 @@ func (f *confirmChainFlags) ask(cmd *cobra.Command, a *kit.App, planned wire.Con
 	}
 	warning := fmt.Sprintf("The beacon nodes' chain has justified epoch %d, and its head is slot %d.\n"+
 		"If a former signer voted on another chain, its key can be slashed.", planned.JustifiedEpoch, planned.HeadSlot)
-	return kit.ConfirmByWord(cmd, warning, "confirm", "this chain for "+format.Plural(planned.Lowered, "key"))
+	covered := format.Plural(planned.Lowered, "key")
+	if f.keystores {
+		covered = "all pods that have or had keystores"
+	}
+	return kit.ConfirmByWord(cmd, warning, "confirm", "this chain for "+covered)
 }
 
 // confirmChain sends the requests, and sums up the answers until one fails.

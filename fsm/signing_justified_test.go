@@ -1,0 +1,164 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func drawJustified(t *rapid.T, w *stateCopy) proto.Message {
+	if w.meta.GetFeatureLevel() < SplitLevel {
+		return drawHistory(t, w)
+	}
+	return &fsmpb.ObserveJustified{
+		Epoch:        rapid.Uint64Range(0, 15).Draw(t, "justified"),
+		PresentEpoch: rapid.Uint64Range(0, 15).Draw(t, "present"),
+	}
+}
+
+// requireJustifiedStays checks that only an observation raises the record, to a possible source,
+// and that only an admin lowers it.
+func requireJustifiedStays(
+	t rapid.TB, before *fsmpb.Meta, c *fsmpb.Command, res Result, after *fsmpb.Meta,
+) {
+	was := before.GetHighestJustified()
+	is := after.GetHighestJustified()
+	if is == was {
+		return
+	}
+	require.Nil(t, res.Refusal)
+	switch {
+	case is > was:
+		require.LessOrEqual(t, is, c.GetObserveJustified().GetEpoch())
+		require.Less(t, is, c.GetObserveJustified().GetPresentEpoch())
+	case c.GetSetNetwork() == nil:
+		require.True(t, c.GetConfirmChain().GetKeystores(), "lowered by %v", c)
+		require.Equal(t, c.GetConfirmChain().GetJustifiedEpoch(), is)
+	}
+}
+
+func justifiedAt(epoch uint64) *fsmpb.ObserveJustified {
+	return &fsmpb.ObserveJustified{Epoch: epoch, PresentEpoch: 30}
+}
+
+// keystoresAt confirms in epoch 30.
+func keystoresAt(justified, headEpoch uint64) *fsmpb.ConfirmChain {
+	return &fsmpb.ConfirmChain{
+		Keystores: true, JustifiedEpoch: justified, HeadSlot: headEpoch * 32,
+		PresentSlot: 30*32 + 5, SlotsPerEpoch: 32,
+	}
+}
+
+func TestKeystoreSourceIsAtLeastTheHighestJustifiedEpoch(t *testing.T) {
+	t.Parallel()
+	imported := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 12, Target: 13}}
+	r, key := movedIn(t, FeatureLevel, 0, imported)
+	keys := [][]byte{key}
+	require.EqualValues(t, 12, r.View().KeystoreSource(keys, 10))
+
+	audited := r.View().AuditHead()
+	r.ok(justifiedAt(20))
+	r.ok(justifiedAt(10))
+	require.EqualValues(t, 20, r.View().KeystoreSource(keys, 10))
+	require.EqualValues(t, 21, r.View().KeystoreSource(keys, 21))
+	r.ok(justifiedAt(1 << 60))
+	require.EqualValues(t, 29, r.View().HighestJustified())
+	require.Equal(t, audited, r.View().AuditHead())
+}
+
+func TestRemoteSignerIgnoresTheHighestJustifiedEpoch(t *testing.T) {
+	t.Parallel()
+	r, key := movedIn(t, FeatureLevel, 20*32, nil)
+	r.ok(justifiedAt(29))
+	require.Nil(t, attestAt(r, key, 30*32, 15))
+}
+
+func TestRestoreKeepsTheHigherJustifiedEpoch(t *testing.T) {
+	t.Parallel()
+	r, _ := movedIn(t, FeatureLevel, 0, nil)
+	r.ok(justifiedAt(10))
+	backup := snapshot(t, r.View())
+	r.ok(justifiedAt(20))
+	r.restoreBackup("a", backup, 1000)
+	require.EqualValues(t, 20, r.View().HighestJustified())
+	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+	r.ok(justifiedAt(21)) // Pods can still vote while the restore is unconfirmed.
+
+	fresh := newReplicaOf(t, "new", FeatureLevel)
+	fresh.restoreBackup("a", backup, 1000)
+	require.EqualValues(t, 10, fresh.View().HighestJustified())
+}
+
+func TestOnlyAnotherGenesisClearsTheHighestJustifiedEpoch(t *testing.T) {
+	t.Parallel()
+	own := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1), GenesisTime: 100}
+	for name, test := range map[string]struct {
+		was, set *fsmpb.Network
+		want     uint64
+	}{
+		"the first record": {nil, own, 20},
+		"the same network": {own, own, 20},
+		"another chain ID": {own, &fsmpb.Network{ChainId: 2, GenesisValidatorsRoot: hash32(1)}, 20},
+		"another root":     {own, &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(2)}, 0},
+		"another time":     {own, &fsmpb.Network{GenesisTime: 200}, 0},
+	} {
+		r := newReplicaOf(t, "c", FeatureLevel)
+		if test.was != nil {
+			r.ok(&fsmpb.SetNetwork{Network: test.was})
+		}
+		r.ok(justifiedAt(20))
+		r.ok(&fsmpb.SetNetwork{Network: test.set})
+		require.Equal(t, test.want, r.View().HighestJustified(), name)
+	}
+}
+
+func TestConfirmationForKeystoresNeedsAPresentHeadAndNoDisproof(t *testing.T) {
+	t.Parallel()
+	imported := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 12, Target: 13}}
+	r, key := movedIn(t, FeatureLevel, 0, imported)
+	require.NotNil(t, attestAt(r, key, 25*32, 12))
+	r.ok(justifiedAt(20))
+	for _, c := range []*fsmpb.ConfirmChain{keystoresAt(12, 29), keystoresAt(11, 30)} {
+		_, foreseen := r.View().ForeseeConfirmation(c, r.wall)
+		require.NotNil(t, foreseen)
+		r.refused(WrongState, c)
+	}
+	r.refused(Invalid, &fsmpb.ConfirmChain{Keystores: true})
+	r.ok(keystoresAt(21, 30))
+	require.EqualValues(t, 20, r.View().HighestJustified())
+
+	audited := r.View().Meta().GetNextAudit()
+	require.Equal(t, ChainConfirmed{HighestJustified: 20}, r.ok(keystoresAt(12, 30)))
+	require.Equal(t, ChainConfirmed{HighestJustified: 12}, r.ok(keystoresAt(12, 30)))
+	require.Len(t, of(records(r.View(), audited), "network.confirm-chain"), 1)
+	require.Len(t, r.View().AssumedAbove(12), 1, "it says nothing about a key's former signer")
+}
+
+func TestConfirmationForKeysNamesTheHighestJustifiedEpochAndKeepsIt(t *testing.T) {
+	t.Parallel()
+	r, _ := movedIn(t, FeatureLevel, 10*32, nil)
+	r.ok(justifiedAt(20))
+	c := &fsmpb.ConfirmChain{All: true, HeadSlot: 30 * 32, JustifiedEpoch: 5, SlotsPerEpoch: 32}
+	c.SlotMs = slotMS
+	require.Equal(t, ChainConfirmed{Lowered: 1, HighestJustified: 20}, r.ok(c))
+	require.EqualValues(t, 20, r.View().HighestJustified())
+}
+
+func TestConfirmationIsRefusedBelowItsLevelAlsoInADryRun(t *testing.T) {
+	t.Parallel()
+	for level, c := range map[uint32]*fsmpb.ConfirmChain{
+		HistoryLevel: {All: true, HeadSlot: 22 * 32, JustifiedEpoch: 21, SlotsPerEpoch: 32},
+		GenesisLevel: keystoresAt(5, 30),
+	} {
+		r, _ := movedIn(t, level, 0, nil)
+		_, foreseen := r.View().ForeseeConfirmation(c, r.wall)
+		require.NotNil(t, foreseen)
+		require.Equal(t, FeatureRefused, foreseen.Code)
+		r.refused(FeatureRefused, c)
+		r.refused(FeatureRefused, justifiedAt(20))
+	}
+}
