@@ -67,6 +67,11 @@ var brokenRules = map[string]brokenRule{
 	"exports keep the assumption": {"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext"},
 	"a lagging head is refused":   {"signing_source.go", "case bound.GetHeadEpoch() < epoch:", "case false:"},
 	"a change ends the bound":     {"signing_slashing.go", "AssumedSource: h", "SourceBound: h.GetSourceBound(), AssumedSource: h"},
+
+	"files keep the highest source":   {"signing_justified.go", "max(justified, v.HighestJustified())", "justified"},
+	"the highest source carries over": {"restore_rewind.go", "old.meta.GetHighestJustified()", "0"},
+	"advice covers only its pool":     {"signing_source.go", "PoolID(k) == pool.GetId()", "pool != nil || true"},
+	"epoch 0 has watermarks":          {"signing.go", "if last < 0 &&", "if now.Slot < now.SlotsPerEpoch &&"},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

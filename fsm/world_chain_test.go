@@ -16,7 +16,9 @@ const stalledVote = "vote after a confirmed chain"
 // stall has the epochs in which the chain justifies nothing. The last one is excluded.
 type stall struct{ from, to uint64 }
 
-func (w *world) epoch() uint64 { return w.slot / testSlotsPerEpoch }
+func (w *world) epoch() uint64 { return (w.slot - min(w.slot, w.genesis)) / testSlotsPerEpoch }
+
+func epochBefore(epoch uint64) uint64 { return max(epoch, 1) - 1 }
 
 // unusedEpoch is the first epoch for which nothing can have been signed yet. The chain's future may only change from there on.
 func (w *world) unusedEpoch() uint64 { return w.epoch() + 3 }
@@ -28,7 +30,7 @@ func (w *world) justifiedIn(epoch uint64) uint64 {
 			return w.justifiedIn(s.from - 1)
 		}
 	}
-	return epoch - 1
+	return epochBefore(epoch)
 }
 
 func (w *world) isStalled() bool {
@@ -119,22 +121,34 @@ var (
 	}
 )
 
+// story builds a history. Each kind has its own stream, so that a new one changes no other.
+type story struct {
+	random *rand.Rand
+	steps  []step
+}
+
+func newStory(seed, stream uint64) *story {
+	return &story{random: rand.New(rand.NewPCG(seed, stream))}
+}
+
+// add appends the steps of one of the choices.
+func (h *story) add(choices ...string) {
+	for name := range strings.FieldsSeq(choices[h.random.IntN(len(choices))]) {
+		h.steps = append(h.steps, step{name, h.random.Uint64()})
+	}
+}
+
 // stalledIncident returns a history in which keys change their signers while the chain justifies nothing.
-func stalledIncident(seed uint64) (steps []step) {
-	random := rand.New(rand.NewPCG(seed, 3))
-	add := func(phrases ...string) {
-		for name := range strings.FieldsSeq(phrases[random.IntN(len(phrases))]) {
-			steps = append(steps, step{name, random.Uint64()})
-		}
+func stalledIncident(seed uint64) []step {
+	h := newStory(seed, 3)
+	h.add(stalledOpenings...)
+	h.add("stall wait wait", "stall wait wait backup", "stall")
+	for range 1 + h.random.IntN(2) {
+		h.add(stalledLife...)
+		h.add(stalledMoves...)
+		h.add(stalledLife...)
+		h.add(stalledLife...)
 	}
-	add(stalledOpenings...)
-	add("stall wait wait", "stall wait wait backup", "stall")
-	for range 1 + random.IntN(2) {
-		add(stalledLife...)
-		add(stalledMoves...)
-		add(stalledLife...)
-		add(stalledLife...)
-	}
-	add("follow wait duties confirm-chain wait duties rejoin duties")
-	return steps
+	h.add("follow wait duties confirm-chain wait duties rejoin duties")
+	return h.steps
 }

@@ -162,7 +162,7 @@ func (w *world) confirmStopped() {
 // checkChain finds every awaited key quiet, because a validator that was not stopped may just be down.
 func (w *world) checkChain() {
 	for _, k := range w.keys(WaitsForChain) {
-		w.try(&fsmpb.ObserveActivity{Epoch: w.slot / testSlotsPerEpoch, Quiet: w.r.finding(k.GetPubkey())})
+		w.try(&fsmpb.ObserveActivity{Epoch: w.epoch(), Quiet: w.r.finding(k.GetPubkey())})
 	}
 }
 

@@ -44,6 +44,9 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	reached := playIncidents(t)
 	t.Log("histories with each event after a restore:", reached)
 	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
+	for _, event := range []string{stalledKeystoreVote, keystoresConfirmed, poolConfirmed, firstSlotVote} {
+		require.NotZero(t, reached[event], "no history has this event: %s", event)
+	}
 	for _, event := range []string{
 		"keystore",
 		"remote signature",
@@ -92,13 +95,20 @@ func playIncidents(t *testing.T) map[string]int {
 	return reached
 }
 
-// incidents returns the histories of a seed. Every fourth seed has a second one, on a chain that
-// stalls.
+// incidents returns the histories of a seed. Some seeds have a second one, about the chain.
 func incidents(seed uint64) [][]step {
-	if seed%4 == 0 {
-		return [][]step{incident(seed), stalledIncident(seed)}
+	list := [][]step{incident(seed)}
+	switch seed % 8 {
+	case 0, 4:
+		return append(list, stalledIncident(seed))
+	case 1:
+		return append(list, splitIncident(seed))
+	case 2:
+		return append(list, advisedIncident(seed))
+	case 3:
+		return append(list, genesisIncident(seed))
 	}
-	return [][]step{incident(seed)}
+	return list
 }
 
 // rareHistories are those that random ones reach too rarely.
@@ -328,6 +338,16 @@ var actions = map[string]func(*world){
 	"rejoin":        (*world).rejoin,
 	"stray":         func(w *world) { w.straying = true },
 	"follow":        func(w *world) { w.straying = false },
+
+	"beacon":         func(w *world) { w.beacon.configured = true },
+	"wrong-node":     func(w *world) { w.beacon.strays = true },
+	"split":          (*world).split,
+	"repair-split":   (*world).repairSplit,
+	"restart-a":      (*world).restartPod,
+	"stray-outside":  (*world).strayOutside,
+	"advice":         (*world).followAdvice,
+	"before-genesis": (*world).postponeGenesis,
+	"near-genesis":   (*world).approachGenesis,
 
 	"backup":                  (*world).backup,
 	"restore-last":            func(w *world) { w.restore(w.latestBackup(0)) },
@@ -686,7 +706,10 @@ type world struct {
 	fences  map[uint64]bool
 	backups []worldBackup
 	stalls  []stall
-	// straying is set while all signers follow another chain than the servers' beacon nodes.
+	beacon  beaconNode
+	// genesis is the value of slot at which the chain begins. It is a multiple of an epoch.
+	genesis uint64
+	// straying is set while all signers follow another chain, which justifies every epoch.
 	straying bool
 	// confirmed has the keys whose assumed source an operator has lowered.
 	confirmed map[string]bool
@@ -809,6 +832,7 @@ func (w *world) pass(slots uint64) {
 	w.slot += slots
 	w.r.wall += int64(slots) * worldSlotMS
 	w.try(&fsmpb.Tick{ElapsedMs: slots * worldSlotMS})
+	w.observeJustified()
 }
 
 func (w *world) trueWallMS() int64 { return 1<<40 + int64(w.slot)*worldSlotMS }
@@ -818,7 +842,3 @@ func (w *world) election() {
 	w.slot += w.random.Uint64N(waitSlots)
 	w.r.wall = w.trueWallMS() + pick(w, []int64{0, -1 << 28, 1 << 28})
 }
-
-// clock returns the slot by one validator's or node's clock. Any two are within the margin of each
-// other.
-func (w *world) clock() uint64 { return w.slot + w.random.Uint64N(unknownMarginSlots+1) - 1 }

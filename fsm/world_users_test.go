@@ -122,7 +122,7 @@ func (w *world) askKeystores(name string) {
 	for _, key := range got.Allocation.GetKeys() {
 		to := &secretCopy{key: string(key), party: p.GetUid(), pod: name, watermarked: protected, overlooked: w.oneIn(2)}
 		if protected {
-			to.history = w.historyForOthers(key, "")
+			to.history = w.fileForKeystore(key)
 		}
 		w.handOver(to)
 	}
@@ -131,7 +131,7 @@ func (w *world) askKeystores(name string) {
 // signedRecently is the API's reason to let a pod without slashing protection wait for keys of the remote signer.
 func (w *world) signedRecently(key []byte) bool {
 	h := w.view().SigningHistory(key)
-	return max(h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/testSlotsPerEpoch)+1 >= w.slot/testSlotsPerEpoch
+	return max(h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/testSlotsPerEpoch)+1 >= w.epoch()
 }
 
 func (w *world) askRemote() { w.try(&fsmpb.AllocateToSigner{Pod: w.pod("r"), Keys: 1}) }
@@ -148,22 +148,43 @@ func (w *world) replacePod() {
 
 // duties lets every party try to sign, whatever the cluster thinks of it.
 func (w *world) duties() {
-	for _, c := range w.copies {
-		if !c.running {
-			continue
-		}
-		for _, r := range w.messages(w.clock(), c.watermarked) {
-			if next, _ := decideMessage(c.history, r); next != nil {
-				c.history = next
-				w.publish(c.key, r)
-			}
-		}
-	}
+	w.signWithCopies(func(*secretCopy) bool { return true })
 	w.try(&fsmpb.SetPoolPod{Pool: sharedPool, Pod: &fsmpb.PoolPod{Pod: w.pod("s"), State: fsmpb.PoolPod_STATE_READY}})
-	present := w.clock()
+	now := w.skewedSlot()
+	if now < -1 {
+		return // The signer tolerates one slot before genesis.
+	}
+	present := uint64(max(0, now))
 	furthest := (present/testSlotsPerEpoch+2)*testSlotsPerEpoch - 1
 	w.signRemotely(w.pod("s"), present, w.clock(), "shared signature")
 	w.signRemotely(w.pod(pick(w, []string{"r", "r", "a"})), present, pick(w, []uint64{w.clock(), furthest}), "remote signature")
+}
+
+func (w *world) signWithCopies(fits func(*secretCopy) bool) {
+	for _, c := range w.copies {
+		if !c.running || !fits(c) {
+			continue
+		}
+		if slot := w.skewedSlot(); slot >= 0 {
+			w.signWithCopy(c, uint64(slot))
+		}
+	}
+}
+
+func (w *world) signWithCopy(c *secretCopy, slot uint64) {
+	for _, r := range w.messages(slot, c.watermarked) {
+		next, _ := decideMessage(c.history, r)
+		if next == nil {
+			continue
+		}
+		a := r.GetAttestation()
+		isFirstVote := len(c.history.GetAttestation().GetSigningRoot()) == 0
+		if c.watermarked && isFirstVote && w.beacon.configured && a.GetSource()+4 < a.GetTarget() {
+			w.reached[stalledKeystoreVote] = true
+		}
+		c.history = next
+		w.publish(c.key, r)
+	}
 }
 
 // messages returns a block and an attestation that differ from all earlier ones.
@@ -172,10 +193,10 @@ func (w *world) messages(slot uint64, anySource bool) []*fsmpb.SigningRequest {
 	target := slot / testSlotsPerEpoch
 	source := w.justifiedIn(target)
 	if w.straying {
-		source = target - 1
+		source = epochBefore(target)
 	}
 	if anySource && w.oneIn(4) {
-		source -= w.random.Uint64N(4)
+		source -= min(source, w.random.Uint64N(4))
 	}
 	return []*fsmpb.SigningRequest{
 		{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: root}},
@@ -203,6 +224,7 @@ func (w *world) signRemotely(p *fsmpb.Pod, present, slot uint64, event string) {
 			if refusal == nil {
 				w.reach(event)
 				w.noteVote(key, r.GetAttestation())
+				w.noteFirstVote(key, r.GetAttestation())
 				w.checkUse(key, "the signer")
 				w.publish(string(key), r)
 			}
