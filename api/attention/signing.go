@@ -101,8 +101,12 @@ var (
 		code: "source-not-justified", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "keys-wait-for-the-chain",
 		when: "for two epochs the chain has stayed below the " +
-			"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify)",
-		notes: []string{"There is one item for each pool. It [stands for](#items-and-their-causes) those about a pod or pool only if all its keys wait."},
+			"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), " +
+			"or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
+		notes: []string{
+			"There is one item for each pool. It [stands for](#items-and-their-causes) those about a pod or pool only if all its keys wait.",
+			"One more is about all pods with keystores, and stands for no other.",
+		},
 	})
 	SigningPaused = declare(Kind{
 		code: "signing-paused", severity: warning, area: wire.AreaKeys,

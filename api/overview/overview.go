@@ -165,6 +165,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
 		next.standstillItems(view, s.cfg.Epoch), next.sourceWait.items(), next.resetItems(),
+		next.keystoreSourceItems(view, s.cfg.Epoch),
 	)
 	next.items = s.due(now, known.withoutImpossible(items))
 	s.outage.note(next.outageItem(), now)

@@ -128,6 +128,7 @@ func codesOf(o wire.Overview) (codes []string) {
 func TestConfirmingTheChainNeedsKeysAndABeaconNode(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
+	h.node.RaiseFeatureLevel()
 	for body, says := range map[string]string{
 		`{}`: "exactly one of", `{"all":true,"pool":"default"}`: "exactly one of", `{"pubkeys":[]}`: "exactly one of",
 		`{"all":true}`: "--beacon-api",

@@ -28,6 +28,9 @@ func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) 
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := c.Node().View().Accepts(fsmpb.NewCommand(command)); err != nil {
+		return httpserver.Answer{}, err
+	}
 	if err := s.addAgreedChain(c.Context(), command); err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -37,24 +40,29 @@ func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) 
 	} else {
 		counts, err = httpserver.ProposeFor[fsm.ChainConfirmed](c, fsmpb.NewCommand(command))
 	}
-	return httpserver.OK(wire.ConfirmedChain{
+	answer := wire.ConfirmedChain{
 		JustifiedEpoch: httpserver.Int(command.GetJustifiedEpoch()), HeadSlot: httpserver.Int(command.GetHeadSlot()),
 		Lowered: counts.Lowered, Unaffected: counts.Unaffected, LeftOut: counts.LeftOut,
-	}), err
+	}
+	if counts.HighestJustified > command.GetJustifiedEpoch() {
+		answer.HighestJustifiedEpoch = httpserver.Int(counts.HighestJustified)
+	}
+	return httpserver.OK(answer), err
 }
 
 func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.ConfirmChain, err error) {
-	command := &fsmpb.ConfirmChain{All: body.All, Pool: body.Pool}
+	command := &fsmpb.ConfirmChain{All: body.All, Pool: body.Pool, Keystores: body.Keystores}
 	hasKeys := len(body.Pubkeys) > 0
 	hasPool := body.Pool != ""
+	isWide := body.All || body.Keystores
 	switch {
-	case body.All && !hasPool && !hasKeys:
-	case hasPool && !body.All && !hasKeys:
+	case body.All != body.Keystores && !hasPool && !hasKeys:
+	case hasPool && !isWide && !hasKeys:
 		err = checkPool(view, body.Pool)
-	case hasKeys && !body.All && !hasPool:
+	case hasKeys && !isWide && !hasPool:
 		command.Pubkeys, err = pubkeyList(body.Pubkeys, maxExportedKeys)
 	default:
-		err = problem.BadField("pubkeys", "expected exactly one of pubkeys, pool and all")
+		err = problem.BadField("pubkeys", "expected exactly one of pubkeys, pool, all and keystores")
 	}
 	return command, err
 }

@@ -211,6 +211,19 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 		from, to := s.WithoutLeader()
 		return c.watcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
 	}))
+	return c.addJustifiedRecorder(cfg, chain)
+}
+
+// addJustifiedRecorder adds the controller that records the source for the files of keystores.
+func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.Chain) error {
+	slot := time.Duration(chain.SecondsPerSlot) * time.Second
+	perEpoch := uint64(chain.SlotsPerEpoch) //nolint:gosec // positive
+	recorder, err := beacon.NewJustifiedRecorder(cfg, chain.GenesisTime, slot, perEpoch)
+	if err != nil {
+		return fmt.Errorf("--beacon-api: %w", err)
+	}
+	run := func(ctx context.Context, s *node.Session) error { return recorder.Run(ctx, s) }
+	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("justified", run))
 	return nil
 }
 
