@@ -77,7 +77,7 @@ var (
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: critical, area: wire.AreaCluster,
 		alert: generalAlert, runbook: "the-network-was-reset",
-		when: "a beacon node of a custom network has another genesis time than the cluster",
+		when: "a beacon node of a custom network has the cluster's root and fork version, but another genesis time",
 	})
 	KeyRunsElsewhere = declare(Kind{
 		code: "key-runs-elsewhere", severity: critical, area: wire.AreaKeys,

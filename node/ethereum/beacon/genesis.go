@@ -1,6 +1,7 @@
 package beacon
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -26,10 +27,11 @@ const (
 // mnemonic, nothing else tells the two chains apart.
 type Genesis struct {
 	nodes *beaconapi.Nodes
-	// times has the last answer of each beacon node, or 0 before its first. Silence changes nothing, so that an outage neither stops
-	// the cluster nor lets it continue after a reset.
-	times []atomic.Uint64
-	start startCheck
+	// answers has the last answer of each beacon node, or nil before its first. Silence changes
+	// nothing, so that an outage neither stops the cluster nor lets it continue after a reset. An
+	// answer for another network counts as silence, because it says nothing about this one.
+	answers []atomic.Pointer[beaconapi.Genesis]
+	start   startCheck
 }
 
 // NewGenesis does not connect to a beacon node. Errors wrap ErrConfig.
@@ -38,7 +40,7 @@ func NewGenesis(cfg Config) (*Genesis, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Genesis{nodes: nodes, times: make([]atomic.Uint64, len(nodes.Clients))}, nil
+	return &Genesis{nodes: nodes, answers: make([]atomic.Pointer[beaconapi.Genesis], len(nodes.Clients))}, nil
 }
 
 // Watch asks all beacon nodes until ctx ends. It runs on every member, because every member signs.
@@ -48,8 +50,8 @@ func (g *Genesis) Watch(ctx context.Context) {
 	for i, c := range g.nodes.Clients {
 		asking.Go(func() {
 			for {
-				if seconds, err := c.GenesisTime(ctx); err == nil {
-					g.times[i].Store(seconds)
+				if answer, err := c.Genesis(ctx); err == nil {
+					g.answers[i].Store(&answer)
 				}
 				if sleep.For(ctx, genesisInterval) != nil {
 					return
@@ -66,7 +68,7 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 		if recordedGenesis(s.View()) != 0 {
 			continue
 		}
-		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible()}
+		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible(s.View())}
 		cmd := &fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: "genesis", Role: "duty"}, Body: fsmpb.BodyOf(observed),
 		}
@@ -84,11 +86,11 @@ func recordedGenesis(view *fsm.View) uint64 { return view.Meta().GetNetwork().Ge
 
 // credible returns the answer that may be recorded, or 0. One odd beacon node must not decide, since its time would stop all members.
 // So the answer must be the time with which this member runs, or without one, that of most beacon nodes.
-func (g *Genesis) credible() uint64 {
+func (g *Genesis) credible(view *fsm.View) uint64 {
 	own := g.nodes.Config.GenesisTime
-	for i := range g.times {
-		seconds := g.times[i].Load()
-		ofMost := own == 0 && 2*g.Answers(seconds) > len(g.times)
+	times := g.times(view)
+	for _, seconds := range times {
+		ofMost := own == 0 && 2*occurrences(times, seconds) > len(times)
 		if seconds != 0 && (seconds == own || ofMost) {
 			return seconds
 		}
@@ -96,24 +98,48 @@ func (g *Genesis) credible() uint64 {
 	return 0
 }
 
-// Answers counts the beacon nodes that have answered this genesis time last.
-func (g *Genesis) Answers(seconds uint64) (count int) {
-	for i := range g.times {
-		if g.times[i].Load() == seconds {
+// times returns the genesis time of each beacon node, or 0 if it has named none for the network of
+// the data. The root with which this member runs can be unknown, or come from a foreign beacon node.
+func (g *Genesis) times(view *fsm.View) []uint64 {
+	root := view.Meta().GetNetwork().GetGenesisValidatorsRoot()
+	times := make([]uint64, len(g.answers))
+	for i := range g.answers {
+		if a := g.answers[i].Load(); a != nil && (len(root) == 0 || bytes.Equal(root, a.ValidatorsRoot[:])) {
+			times[i] = a.Time
+		}
+	}
+	return times
+}
+
+func occurrences(times []uint64, seconds uint64) (count int) {
+	for _, other := range times {
+		if other == seconds {
 			count++
 		}
 	}
 	return count
 }
 
-// CheckChain fails while all beacon nodes have another genesis time than the recorded one.
+// Answers counts the beacon nodes that have answered this genesis time last.
+func (g *Genesis) Answers(seconds uint64) (count int) {
+	for i := range g.answers {
+		if a := g.answers[i].Load(); a != nil && a.Time == seconds {
+			count++
+		}
+	}
+	return count
+}
+
+// CheckChain fails while all beacon nodes have the network's root and fork version, but another
+// genesis time than the recorded one.
 func (g *Genesis) CheckChain(view *fsm.View) error {
 	recorded := recordedGenesis(view)
-	if recorded == 0 || g.Answers(recorded) > 0 || g.Answers(0) > 0 {
+	times := g.times(view)
+	if recorded == 0 || slices.Contains(times, recorded) || slices.Contains(times, 0) {
 		return nil
 	}
 	return fmt.Errorf("the network was reset: the beacon nodes have genesis time %d, but the data belongs to the chain of genesis time %d, "+
-		"so a new cluster is needed; see \"The network was reset\" in the runbook", g.times[0].Load(), recorded)
+		"so a new cluster is needed; see \"The network was reset\" in the runbook", times[0], recorded)
 }
 
 // OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster. Members of different versions exchange it.
@@ -140,15 +166,15 @@ func (o *OtherGenesis) Has(host string) bool {
 // Others returns nil if no beacon node has answered another genesis time than the expected one.
 func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
 	o := &OtherGenesis{Expected: cmp.Or(recordedGenesis(view), g.nodes.Config.GenesisTime), Stops: g.CheckChain(view) != nil}
-	for i, c := range g.nodes.Clients {
-		if seconds := g.times[i].Load(); seconds != 0 && seconds != o.Expected {
-			o.Nodes = append(o.Nodes, NodeGenesis{c.Host, seconds})
+	for i, seconds := range g.times(view) {
+		if seconds != 0 && seconds != o.Expected {
+			o.Nodes = append(o.Nodes, NodeGenesis{g.nodes.Clients[i].Host, seconds})
 		}
 	}
 	if o.Expected == 0 || len(o.Nodes) == 0 {
 		return nil
 	}
-	o.All = len(o.Nodes) == len(g.times)
+	o.All = len(o.Nodes) == len(g.answers)
 	return o
 }
 

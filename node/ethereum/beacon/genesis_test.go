@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
@@ -129,6 +130,72 @@ func TestMemberStopsOnlyIfAllBeaconNodesWereReset(t *testing.T) {
 	})
 }
 
+func TestForeignBeaconNodeCountsAsSilent(t *testing.T) {
+	t.Parallel()
+	for name, stray := range map[string]func(*validator.Network){
+		"root":         func(n *validator.Network) { n.GenesisValidatorsRoot[0]++ },
+		"fork version": func(n *validator.Network) { n.ForkVersion[0]++ },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			timetest.Run(t, func(t *testing.T) {
+				foreign := ownNetwork
+				stray(&foreign)
+				state := upToDate()
+				g, nodes := genesisOn(t, 100, 100)
+				after := func(network validator.Network, seconds int64) error {
+					nodes["node0"].Network = network
+					nodes["node0"].GenesisTime = seconds
+					g.lead(t, state)
+					return g.CheckChain(state.View())
+				}
+				require.NoError(t, after(foreign, 100))
+				require.Zero(t, recordedGenesis(state.View()))
+				require.NoError(t, after(ownNetwork, 100))
+				require.NoError(t, after(foreign, 200))
+				require.Nil(t, g.Others(state.View()))
+				require.Zero(t, g.Answers(200), "set-network must not accept its time")
+
+				require.Error(t, after(ownNetwork, 200))
+				require.Error(t, after(foreign, 100), "another network undoes no reset")
+			})
+		})
+	}
+}
+
+func TestRecordedRootTellsAForeignBeaconNodeFromAReset(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		state := upToDate()
+		root := [32]byte{8}
+		recorded := &fsmpb.Network{GenesisValidatorsRoot: root[:], GenesisTime: 100}
+		_, err := state.Session().Propose(t.Context(), fsmpb.NewCommand(&fsmpb.SetNetwork{Network: recorded}))
+		require.NoError(t, err)
+		g, _ := genesisOn(t, 200, 200)
+		g.lead(t, state)
+		require.NoError(t, g.CheckChain(state.View()))
+		require.Nil(t, g.Others(state.View()))
+	})
+}
+
+func TestForeignBeaconNodeIsNamedWhileItSyncs(t *testing.T) {
+	t.Parallel()
+	g, nodes := genesisOn(t, 100, 100)
+	client := g.nodes.Clients[0]
+	nodes["node0"].Syncing = true
+	require.ErrorIs(t, probe(t.Context(), client), beaconapi.ErrSyncing)
+
+	nodes["node0"].Network.GenesisValidatorsRoot[0]++
+	err := probe(t.Context(), client)
+	require.ErrorIs(t, err, beaconapi.ErrForeign)
+	require.ErrorContains(t, err, "reset")
+
+	mainnet, err := validator.NetworkByName("mainnet")
+	require.NoError(t, err)
+	client.Config.Network = mainnet
+	require.NotContains(t, probe(t.Context(), client).Error(), "reset")
+}
+
 func TestGenesisIsToComeOnlyIfNothingContradicts(t *testing.T) {
 	t.Parallel()
 	type node = *beacontest.Node
@@ -153,9 +220,22 @@ func TestGenesisIsToComeOnlyIfNothingContradicts(t *testing.T) {
 			a.Intercept = stuck
 			b.Intercept = stuck
 		}, false},
-		"wrong clock, a node still syncs": {time.Hour, func(a, b node) {
+		"a node without a peer calls itself syncing": {time.Hour, func(a, b node) {
 			a.Syncing = true
 			b.Down = true
+		}, true},
+		"wrong clock, a node still syncs": {time.Hour, func(a, _ node) {
+			a.Intercept = beacontest.Reply("/syncing", beacontest.Answer{
+				Status: http.StatusOK, Body: `{"data":{"head_slot":"0","sync_distance":"900","is_syncing":true}}`,
+			})
+		}, false},
+		"a node begins to sync the former chain": {time.Hour, func(_, b node) {
+			b.Syncing = true
+			b.GenesisTime = 100
+		}, false},
+		"a syncing node names no genesis": {time.Hour, func(_, b node) {
+			b.Syncing = true
+			b.Intercept = beacontest.Reply("/genesis", beacontest.Refusal(http.StatusNotFound))
 		}, false},
 		"the former chain runs": {time.Hour, func(_, b node) {
 			b.HeadSlot = 900

@@ -52,7 +52,7 @@ func (c *Controller) Watch(ctx context.Context) {
 	for _, node := range c.nodes.Clients {
 		probes.Go(func() {
 			for ctx.Err() == nil {
-				c.health.set(&c.health.probed, node, node.CheckNode(ctx))
+				c.health.set(&c.health.probed, node, probe(ctx, node))
 				select {
 				case <-ctx.Done():
 				case <-time.After(probeInterval):
@@ -64,6 +64,19 @@ func (c *Controller) Watch(ctx context.Context) {
 	}
 	probes.Go(func() { c.watchHeads(ctx) })
 	probes.Wait()
+}
+
+// probe prefers to report that a beacon node is on another network. One that was started there by
+// mistake syncs for hours, and waiting for that does not help.
+func probe(ctx context.Context, node *beaconapi.Client) error {
+	err := node.CheckNode(ctx)
+	if !errors.Is(err, beaconapi.ErrSyncing) {
+		return err
+	}
+	if foreign := node.CheckNetwork(ctx); errors.Is(foreign, beaconapi.ErrForeign) {
+		return foreign
+	}
+	return err
 }
 
 func (c *Controller) watchHeads(ctx context.Context) {

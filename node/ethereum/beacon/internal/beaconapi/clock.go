@@ -3,8 +3,10 @@ package beaconapi
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -57,13 +59,28 @@ func (k Clock) StartOf(epoch uint64) time.Time { return k.TimeOf(epoch * k.PerEp
 // Epoch returns the length of an epoch.
 func (k Clock) Epoch() time.Duration { return k.StartOf(1).Sub(k.Genesis) }
 
-// GenesisTime returns the genesis time of the beacon node's chain in Unix seconds, whichever network that is.
-func (c *Client) GenesisTime(ctx context.Context) (uint64, error) {
-	genesis, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
-	if err == nil && genesis.Data.Time == 0 {
-		err = fmt.Errorf("beacon node %s names no genesis time", c.Origin)
+// Genesis identifies the beginning of a chain.
+type Genesis struct {
+	// Time is in Unix seconds.
+	Time           uint64
+	ValidatorsRoot [32]byte
+}
+
+// Genesis returns the genesis of the beacon node's chain, whatever its time. The error wraps
+// [ErrForeign] if its fork version or its validators root is not that of the expected network.
+func (c *Client) Genesis(ctx context.Context) (Genesis, error) {
+	a, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
+	if err != nil {
+		return Genesis{}, err
 	}
-	return uint64(genesis.Data.Time), err
+	if err := sameGenesis(c.Config.Network, a); err != nil {
+		return Genesis{}, err
+	}
+	root, err := hex.DecodeString(strings.TrimPrefix(a.Data.ValidatorsRoot, "0x"))
+	if err != nil || len(root) != len(Genesis{}.ValidatorsRoot) || a.Data.Time == 0 {
+		return Genesis{}, fmt.Errorf("beacon node %s names no genesis time or no validators root", c.Origin)
+	}
+	return Genesis{Time: uint64(a.Data.Time), ValidatorsRoot: [32]byte(root)}, nil
 }
 
 // HasBegun reports whether anything in the beacon node's sync status says that its chain has begun. A node that is stuck at slot 0
@@ -78,5 +95,15 @@ func (c *Client) HasBegun(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	isZero := func(n *Number) bool { return n != nil && *n == 0 }
-	return status.IsSyncing || !isZero(status.HeadSlot) || !isZero(status.Distance), nil
+	if !isZero(status.HeadSlot) || !isZero(status.Distance) {
+		return true, nil
+	}
+	// Lighthouse calls itself syncing whenever it has no peer, even before genesis.
+	return status.IsSyncing && !c.hasGenesisAhead(ctx), nil
+}
+
+// hasGenesisAhead reports whether the beacon node names a genesis time that is still to come.
+func (c *Client) hasGenesisAhead(ctx context.Context) bool {
+	a, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
+	return err == nil && time.Now().Unix() < int64(a.Data.Time) //nolint:gosec // seconds fit
 }

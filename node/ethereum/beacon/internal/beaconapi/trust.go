@@ -91,19 +91,27 @@ func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 		return err
 	}
 	if err := sameContract(c.Config.Network, contract); err != nil {
-		return err
+		return c.mentionReset(err)
 	}
 	genesis, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
 	if err != nil {
 		return err
 	}
 	if err := sameGenesis(c.Config.Network, genesis); err != nil {
-		return err
+		return c.mentionReset(err)
 	}
 	if expected := c.Config.GenesisTime; expected != 0 && uint64(genesis.Data.Time) != expected {
 		return fmt.Errorf("%w: genesis time %d, expected %d", ErrForeign, genesis.Data.Time, expected)
 	}
 	return nil
+}
+
+// mentionReset adds the other possible cause of a foreign beacon node, if the network can have it.
+func (c *Client) mentionReset(foreign error) error {
+	if !MayBeTestNetwork(c.Config.Network) {
+		return foreign
+	}
+	return fmt.Errorf("%w; if a reset of the network is the cause, a new cluster is needed", foreign)
 }
 
 func sameContract(n validator.Network, a contractAnswer) error {
