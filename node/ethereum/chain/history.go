@@ -116,7 +116,9 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 	for account := range view.Accounts() {
 		if account.GetChainId() == network.ChainID && !bytes.Equal(account.GetGenesisHash(), got[:]) {
 			return waiting.For(waiting.ForeignGenesis, "execution client %s has genesis block %s, "+
-				"but earlier deposits were made on the chain with genesis block 0x%x: correct --execution-rpc",
+				"but the cluster's funding account is recorded on the chain with genesis block 0x%x: "+
+				"if the chain was created again, as for a postponed genesis or a reset, deposits need a new cluster; "+
+				"otherwise the execution client is on the wrong chain",
 				url, got, account.GetGenesisHash())
 		}
 	}

@@ -72,7 +72,7 @@ func TestWrongChain(t *testing.T) {
 			change: func(cfg *Config) { cfg.Network.DepositContract = [20]byte{0xaa} },
 		},
 		"another genesis": {
-			code: waiting.ForeignGenesis, detail: "0x0101",
+			code: waiting.ForeignGenesis, detail: "0101: if the chain was created again, as for a postponed genesis",
 			prepare: func(s *scene) {
 				s.Propose(fsmpb.NewCommand(&fsmpb.OpenAccount{Account: &fsmpb.Account{
 					ChainId: chaintest.SimulatedChainID, Address: make([]byte, 20), GenesisHash: slices.Repeat([]byte{1}, 32),

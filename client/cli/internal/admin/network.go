@@ -20,7 +20,8 @@ type networkFlags struct {
 	yes    bool
 }
 
-const historiesStay = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead"
+const historiesStay = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead. " +
+	"So does a cluster that pays, if the execution chain has a new genesis block"
 
 func setNetworkCommand(a *kit.App) *cobra.Command {
 	f := &networkFlags{}
@@ -42,7 +43,8 @@ cluster too.
 First restart all members with the flags of the right network: the leader refuses a network
 that contradicts its own flags. --genesis-time alone corrects only that time, which the
 leader's flags or one of its beacon nodes must have. Afterwards, restart the members that
-keysteward status names.
+keysteward status names. A cluster that pays cannot follow a postponed genesis that also
+changes the execution chain's genesis block: create a new cluster then.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster set-network hoodi",
