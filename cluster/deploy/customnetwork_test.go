@@ -26,6 +26,14 @@ func TestServersReadACustomNetworkFromTheBeaconNode(t *testing.T) {
 	require.Equal(t, "3151908", only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_CHAIN_ID"])
 }
 
+func TestStartIndexesReachServersThatOnlyHaveABeaconNode(t *testing.T) {
+	t.Parallel()
+	for network, want := range map[string]string{"custom": "4711", "mainnet": ""} {
+		objects, _ := rendered(t, "--set", "beaconApi=http://beacon:5052,deposits.seedStartIndexes={4711},network.name="+network)
+		require.Equal(t, want, only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SEED_START_INDEXES"], network)
+	}
+}
+
 // lackingIn returns the arguments that others does not have.
 func lackingIn(others, args []string) []string {
 	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return slices.Contains(others, arg) })

@@ -140,7 +140,7 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 		return cfg, fmt.Errorf("--%s %q: expected on or off", flagDeposits, o.onOff)
 	}
 	if len(o.rpc) == 0 {
-		return cfg, o.checkUnused(exits)
+		return cfg, errors.Join(o.checkUnused(exits), cfg.Check())
 	}
 	if o.unusedBefore && o.startBlock == 0 {
 		return cfg, errors.New("--seed-unused-before-start-block needs a --deposit-start-block above 0")
@@ -223,6 +223,9 @@ func (o *depositOptions) checkUnused(exits bool) (err error) {
 	}
 	if exits {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
+	}
+	if exits && o.mayLackEvents() {
+		used = append(used, "seed-start-indexes") // The beacon node serves the search for genesis validators.
 	}
 	o.flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(used, f.Name) && err == nil {

@@ -146,6 +146,10 @@ func (c Config) complete() (Config, error) {
 	if c.Poll < 0 {
 		return c, fmt.Errorf("%w: poll interval %v is negative", ErrConfig, c.Poll)
 	}
+	if len(c.StartIndexes) > 0 && slices.Max(c.StartIndexes) > MaxStartIndex {
+		return c, fmt.Errorf("%w: start index %d of the seed, expected at most %d",
+			ErrConfig, slices.Max(c.StartIndexes), uint64(MaxStartIndex))
+	}
 	if !c.Configured() {
 		return c, nil
 	}
@@ -195,8 +199,6 @@ func (c Config) checkCounts() error {
 		return fmt.Errorf("%w: %d deposits in flight, expected 1 to %d", ErrConfig, c.InFlight, MaxInFlight)
 	case c.SpareKeys < 0 || c.SpareKeys > fsm.MaxSpareKeys:
 		return fmt.Errorf("%w: %d spare keys, expected 0 to %d", ErrConfig, c.SpareKeys, fsm.MaxSpareKeys)
-	case len(c.StartIndexes) > 0 && slices.Max(c.StartIndexes) > MaxStartIndex:
-		return fmt.Errorf("%w: start index %d of the seed, expected at most %d", ErrConfig, slices.Max(c.StartIndexes), uint64(MaxStartIndex))
 	case c.UnusedBefore && c.StartBlock == 0:
 		return fmt.Errorf("%w: UnusedBefore requires a start block above 0", ErrConfig)
 	case c.MaxPerDay < 0 || c.MaxPerDay > math.MaxInt32:

@@ -129,6 +129,16 @@ func TestGenesisValidatorsAreAdoptedWhileTheSearchCannotRun(t *testing.T) {
 	}
 }
 
+func TestGenesisValidatorsAreFoundFromAStartIndexWithoutAnExecutionClient(t *testing.T) {
+	t.Parallel()
+	y := newYoungNetwork(freshScene(t, chaintest.NewChain(t), 1, withoutFinality))
+	y.cfg.RPC = nil
+	y.cfg.StartIndexes = []uint64{4711}
+	y.inGenesis(4711, 4712)
+	y.passes(y.controller(), y.Begin())
+	require.Equal(t, []uint64{4711, 4712}, y.adopted())
+}
+
 // An earlier version has finished the search without seeing genesis validators.
 func TestGenesisValidatorIsNeverPaidFor(t *testing.T) {
 	t.Parallel()
