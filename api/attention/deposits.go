@@ -16,6 +16,11 @@ var (
 		alert: generalAlert, runbook: byAlert,
 		when: "there is no seed, and either pods need new keys, or the cluster has a network or a pool but no key",
 	})
+	SeedUnsearched = declare(Kind{
+		code: "seed-unsearched", severity: warning, area: wire.AreaDeposits,
+		alert: generalAlert, runbook: byAlert,
+		when: "for 30 seconds, the cluster has had a network and a seed, but no key and no execution client to search for its deposits",
+	})
 	FundsLow = declare(Kind{
 		code: "funds-low", severity: warning, area: wire.AreaDeposits,
 		alert: "KeystewardDepositsWaitForMoney", runbook: byAlert,

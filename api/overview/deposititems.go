@@ -33,6 +33,7 @@ var depositAdvice = map[waiting.Code]struct {
 	waiting.ChainUnreachable: {action: "Check the execution client of --execution-rpc."},
 	waiting.ChainSyncing:     {grace: 15 * time.Minute, action: "Wait, or add a synced client to --execution-rpc."},
 	waiting.BeaconSyncing:    {grace: 30 * time.Minute, action: "Check the beacon node of --beacon-api."},
+	waiting.ForeignGenesis:   {action: "Point --execution-rpc at the original chain. If that no longer exists, create a new cluster."},
 	waiting.IndexingEvents:   {grace: time.Hour},
 	waiting.SearchingSeed:    {grace: time.Hour},
 }
@@ -97,7 +98,34 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 	},
 }
 
-func (c *census) depositItems(view *fsm.View, network string) (items []item) {
+// searchGrace lets the search for genesis validators find its first key.
+const searchGrace = 30 * time.Second
+
+// cannotSearch reports whether the seed was never searched for deposits, and the leader cannot do so.
+func (s *snapshot) cannotSearch(view *fsm.View) bool {
+	return s.reports[s.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
+}
+
+// unsearchedItems reports a seed that may have validators which the cluster cannot find. The first
+// key ends the item, because a cluster for imported keys or genesis validators needs no search.
+func (s *snapshot) unsearchedItems(view *fsm.View, network string) []item {
+	seeded := view.Secret(fsm.SecretSeed) != nil
+	if !seeded || !s.cannotSearch(view) || !awaitsSetup(view, network) {
+		return nil
+	}
+	return []item{{
+		kind: attention.SeedUnsearched, title: "The seed was not searched for deposits", grace: searchGrace,
+		text: "The cluster has no validator keys. If the mnemonic was used before, " +
+			"its validators with a deposit cannot be found without an execution client.",
+		action: "Import your keystores, or set --execution-rpc on the servers, which also works with --deposits off.",
+	}}
+}
+
+func (s *snapshot) depositItems(view *fsm.View, network string) []item {
+	return append(s.paymentItems(view, network), s.unsearchedItems(view, network)...)
+}
+
+func (c *census) paymentItems(view *fsm.View, network string) (items []item) {
 	for a := range view.Accounts() {
 		if stop := view.StopOf(a); stop != nil {
 			items = append(items, c.stopItem(a, stop))

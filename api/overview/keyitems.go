@@ -68,19 +68,22 @@ func (c *census) checkRequest(r *fsmpb.Request) {
 	c.found = append(c.found, it)
 }
 
-func (c *census) unconfirmedItems() []item {
-	if c.unconfirmed == 0 {
+func (s *snapshot) unconfirmedItems() []item {
+	if s.unconfirmed == 0 {
 		return nil
 	}
 	it := item{
 		kind: attention.KeysUnconfirmed, title: "Keys wait for a confirmation",
-		text:    format.Plural(c.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
+		text:    format.Plural(s.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
 	}
-	if c.atGenesis > 0 {
-		it.text += " They include " + format.Plural(c.atGenesis, "genesis validator") + ", in quarantine until you confirm."
+	if s.atGenesis > 0 {
+		it.text += " They include " + format.Plural(s.atGenesis, "genesis validator") + ", in quarantine until you confirm."
 		it.action += " Name your own keys as seed:FIRST-LAST, and retire those of other teams with keysteward keys retire --force."
+	}
+	if s.atGenesis > 0 && s.reports[s.cluster.Leader].WithoutExecution {
+		it.text += " Validators that were deposited later cannot be found without an execution client."
 	}
 	return []item{it}
 }

@@ -71,6 +71,8 @@ type Report struct {
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
 	// OtherGenesis is nil unless a beacon node of this member has another genesis time than the cluster.
 	OtherGenesis *beacon.OtherGenesis `json:"otherGenesis,omitempty"`
+	// WithoutExecution is true if the member has no execution client.
+	WithoutExecution bool `json:"withoutExecution,omitempty"`
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
 	// Confirmation describes how the member checks attestations against beacon nodes before signing. It is zero if that check

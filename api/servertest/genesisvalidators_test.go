@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -34,6 +35,36 @@ func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
 
 func TestSeedStatusSaysIfGenesisValidatorsAreUnseen(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, func(c *api.Config) { c.Validators.GenesisUnseen = true })
-	require.True(t, read[wire.SeedStatus](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/seed", "")).GenesisUnseen)
+	h := newHarness(t, func(c *api.Config) {
+		c.Validators.GenesisUnseen = true
+		c.Validators.DepositsUnseen = true
+	})
+	status := read[wire.SeedStatus](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/seed", ""))
+	require.True(t, status.GenesisUnseen)
+	require.True(t, status.DepositsUnseen)
+}
+
+func TestStatusSaysThatTheSearchNeedsAnExecutionClient(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		report := h.reporting()
+		after := func(network string, withoutExecution bool) {
+			h.change(func(c *api.Config) { c.Overview.Network = network })
+			report(overview.Report{WithoutExecution: withoutExecution})
+			h.overview()
+			h.pass(time.Minute)
+		}
+		after("", true)
+		h.needs("")
+		after("custom", false)
+		h.needs("")
+		after("custom", true)
+		require.Contains(h, h.needs("seed-unsearched")[0].Action, "--execution-rpc")
+
+		stake := &fsmpb.Stake{TxHash: make([]byte, 32), Credentials: make([]byte, 32)}
+		h.node.Must(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{
+			Found: []*fsmpb.FoundKey{{Pubkey: pubkeys(64, 1)[0], Index: 64, Stake: stake}},
+		}))
+		require.Contains(h, h.needs("keys-unconfirmed")[0].Text, "without an execution client")
+	})
 }

@@ -20,6 +20,7 @@ func (s *Service) getSeed(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.SeedStatus{
 		ClusterID: view.Meta().GetClusterId(), Installed: secret != nil,
 		Fingerprint: secret.GetFingerprint(), Recipient: s.seedRecipient, GenesisUnseen: s.cfg.GenesisUnseen,
+		DepositsUnseen: s.cfg.DepositsUnseen,
 	}), nil
 }
 

@@ -113,6 +113,8 @@ type Config struct {
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
 	// GenesisUnseen is set if the network can have genesis validators without a deposit event, and there is no beacon node.
 	GenesisUnseen bool
+	// DepositsUnseen is set if there is no execution client, so that the seed is not searched for deposits.
+	DepositsUnseen bool
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner
 	// DefaultPool has the settings of the default pool, which come from the servers' flags. They are only displayed.

@@ -26,6 +26,7 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 		Reports: overview.NewReports(func() overview.Report {
 			r := c.ownReport(o.version)
 			r.HoldsLevel = o.node.maxFeatureLevel > 0 && o.node.maxFeatureLevel < fsm.FeatureLevel
+			r.WithoutExecution = !d.Configured()
 			return r
 		}, c.members),
 		LearnBackup: c.learnBackup,

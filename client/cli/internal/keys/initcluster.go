@@ -49,7 +49,8 @@ seed rejects it.
 For a mnemonic that was used before, existing deposits are searched first: keys that have
 one go into quarantine and get no second deposit. Only one cluster at a time may use a
 mnemonic: first stop the old cluster permanently, with no deposit pending. Except on
-mainnet, genesis validators are found only if the servers have --beacon-api.
+mainnet, genesis validators are found only if the servers have --beacon-api. All other
+validators are found only if they have --execution-rpc.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward init
@@ -73,10 +74,30 @@ because a validator may be using them, and get no second deposit: see keysteward
 list --state resting, and keysteward keys confirm-stopped
 `
 
+// genesisSearchNote replaces SearchNote if the servers have no execution client.
+const genesisSearchNote = `Only genesis validators of this mnemonic can be found, with a beacon node and except on
+mainnet. They are searched from index 0, from round numbers up to 1,000,000 and from the
+servers' --seed-start-indexes, and go into quarantine: see keysteward keys list --state
+resting, and keysteward keys confirm-stopped
+`
+
+func searchNoteFor(status wire.SeedStatus) string {
+	if status.DepositsUnseen {
+		return genesisSearchNote
+	}
+	return SearchNote
+}
+
 const genesisWarning = `warning: the servers have no beacon node, so they cannot see genesis validators, which have
 no deposit event. If this mnemonic has any, the cluster can pay for them again and give
 their keys to pods, and they are slashed: restart the servers with --beacon-api before a
 pod asks for keys
+`
+
+const depositsWarning = `warning: the servers have no execution client, so the search of this mnemonic is
+incomplete: it finds no validator that has made a deposit. If the mnemonic has any, import
+their keystores with keysteward keys import, or restart the servers with --execution-rpc,
+which also works with --deposits off
 `
 
 func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
@@ -101,6 +122,9 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 	}
 	if f.file != "" && status.GenesisUnseen {
 		fmt.Fprint(cmd.ErrOrStderr(), genesisWarning)
+	}
+	if f.file != "" && status.DepositsUnseen {
+		fmt.Fprint(cmd.ErrOrStderr(), depositsWarning)
 	}
 	seed, err := f.seed(cmd, a)
 	if err != nil {
@@ -166,7 +190,7 @@ func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.Se
 			kit.SetResult(cmd, kit.Fields{"fingerprint": fingerprint, "changed": true})
 			fmt.Fprintf(cmd.OutOrStdout(), "seed set, with the fingerprint %s\n", fingerprint)
 			if f.file != "" && !f.Quiet {
-				fmt.Fprint(cmd.OutOrStdout(), SearchNote)
+				fmt.Fprint(cmd.OutOrStdout(), searchNoteFor(status))
 			}
 			return nil
 		}
