@@ -52,6 +52,7 @@ type Config struct {
 	// Network is what the node's flags say about the Ethereum network. It is nil if they name none.
 	Network *fsmpb.Network
 	// CheckChain returns an error while the chain that the node sees is not that of the data. It may be nil, and must not block.
+	// It does not affect readiness.
 	CheckChain func(*fsm.View) error
 	// Sealer decides whether this node may lead.
 	Sealer Sealer

@@ -14,7 +14,7 @@ import (
 // node still votes. It leads if no other can, so that an admin can correct the record, but signs, pays and hands out nothing.
 var ErrWrongNetwork = errors.New("this node's flags name another network than its data")
 
-// NetworkCheck names the readiness check that fails with [ErrWrongNetwork].
+// NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
 const NetworkCheck = "network"
 
 // otherChainError is an [ErrWrongNetwork] whose cause is not in the flags.
@@ -31,6 +31,10 @@ func (n *Node) WrongNetwork() error {
 			return otherChainError{err}
 		}
 	}
+	return n.checkFlags(view)
+}
+
+func (n *Node) checkFlags(view *fsm.View) error {
 	if n.cfg.Network == nil || !view.Contradicts(n.cfg.Network) {
 		return nil
 	}
@@ -38,8 +42,10 @@ func (n *Node) WrongNetwork() error {
 		ErrWrongNetwork, fsm.DescribeNetwork(n.cfg.Network), fsm.DescribeNetwork(view.Network()))
 }
 
+// networkCheck ignores [Config.CheckChain]. A reset of the chain hits all members at once, and they
+// must still serve logical clouds and their operator.
 func (n *Node) networkCheck() Check {
-	if err := n.WrongNetwork(); err != nil {
+	if err := n.checkFlags(n.View()); err != nil {
 		return Check{Name: NetworkCheck, Detail: err.Error()}
 	}
 	return Check{Name: NetworkCheck, OK: true, Detail: "the flags do not contradict the data"}

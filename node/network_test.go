@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -57,5 +58,20 @@ func TestLeaderOfAnotherNetworkOnlyKeepsTheClusterRunning(t *testing.T) {
 		require.True(t, m.passes(NetworkCheck))
 		require.NoError(t, propose(spares))
 		eventually(t, "the controller starts again", running.Load)
+	})
+}
+
+func TestNodeOnAnotherChainStaysReady(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		m := newCluster(t, 1, func(m *member) {
+			m.cfg.Network = &fsmpb.Network{ChainId: 1}
+			m.cfg.CheckChain = func(*fsm.View) error { return errors.New("reset") }
+		}).leader()
+		require.True(t, m.passes(NetworkCheck))
+		_, err := m.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 1}))
+		require.ErrorIs(t, err, ErrWrongNetwork)
+		_, err = m.Propose(t.Context(), write("a"))
+		require.NoError(t, err)
 	})
 }

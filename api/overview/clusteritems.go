@@ -107,6 +107,8 @@ func (r received) reportedElsewhere(check string) bool {
 		return r.Failing[unsealedCheck] != ""
 	case node.NetworkCheck:
 		return r.OtherGenesis != nil && r.OtherGenesis.Stops
+	case ChainCheck:
+		return r.Failing[node.NetworkCheck] != "" || (r.OtherGenesis != nil && r.OtherGenesis.Stops)
 	}
 	return strings.HasPrefix(check, "tls-")
 }
@@ -131,6 +133,10 @@ func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
 
 // AuthoritiesCheck names the check in a member's report that fails if its certificate authorities are unsafe or unusable.
 const AuthoritiesCheck = "authorities"
+
+// ChainCheck names the check in a member's report that fails if what its beacon nodes have answered
+// contradicts the data. The member stays ready.
+const ChainCheck = "chain"
 
 func checkItem(m wire.MemberFigures, name, detail string) item {
 	switch name {
@@ -157,9 +163,10 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			kind: attention.MemberNetwork, object: m.ID, title: m.Name + " has the flags of another network",
 			text: withReason("It signs, pays and hands out nothing", detail),
 			action: "Restart it with the flags of the data's network. For another network, create a new cluster with empty volumes. " +
-				"Only if the record is wrong, correct it with keysteward cluster set-network. " +
-				"A genesis time that no flag gives is corrected by a restart alone.",
+				"Only if the record is wrong, correct it with keysteward cluster set-network.",
 		}
+	case ChainCheck:
+		return learnedNetworkItem(m, detail)
 	case processorCheck:
 		return item{
 			kind: attention.MemberStarved, object: m.ID, title: m.Name + " lacks processor time", grace: memberGrace,
@@ -181,6 +188,15 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 	return item{
 		kind: attention.MemberCheck, object: m.ID, title: m.Name + " fails the check " + name, grace: memberGrace,
 		text: withReason("Its /readyz reports", detail), action: "Read the node's log.",
+	}
+}
+
+func learnedNetworkItem(m wire.MemberFigures, detail string) item {
+	return item{
+		kind: attention.MemberNetwork, object: m.ID, title: m.Name + " has the parameters of another network",
+		text: withReason("It signs, pays and hands out nothing", detail),
+		action: "If only the genesis time differs, restart it. Otherwise correct its beacon nodes, delete " +
+			"network.json in its data folder, and restart it. After a reset of the network, create a new cluster.",
 	}
 }
 

@@ -59,6 +59,9 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		cfg.Every = customInterval
 		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
+	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil { // Invalid flags are reported where they are used.
+		cfg.Network.GenesisValidatorsRoot = chain.GenesisValidatorsRoot
+	}
 	if err := cfg.Check(); err != nil {
 		return cfg, fmt.Errorf("--beacon-api: %w", err)
 	}
@@ -133,6 +136,7 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 func (o *options) addBeacon(api *validators.Config) error {
 	e, err := o.beaconExits()
 	api.GenesisUnseen = e == nil && o.deposits.mayLackEvents()
+	api.DepositsUnseen = len(o.deposits.rpc) == 0
 	if e != nil {
 		api.Beacon = e
 		api.JustifiedEpoch = e.JustifiedEpoch

@@ -24,6 +24,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/cluster/membership"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/auditlog"
 	"github.com/keysteward/keysteward/node/backup/restore"
@@ -72,6 +73,9 @@ type components struct {
 	genesis *beacon.Genesis
 	// networkCache is nil unless the data folder has the parameters of a custom network.
 	networkCache *networkCache
+	// learnedNetwork has the parameters of a custom network with which this node runs, although no
+	// flag gives them.
+	learnedNetwork *fsmpb.Network
 
 	secrets *clouds.Secrets
 	clouds  *clouds.Controller
@@ -166,7 +170,9 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err != nil {
 		return nil, err
 	}
-	if err := o.node.open(c, o.deposits.identity()); err != nil {
+	given, learned := o.deposits.splitIdentity()
+	c.learnedNetwork = learned
+	if err := o.node.open(c, given); err != nil {
 		return nil, err
 	}
 	if err := o.deposits.storeNetwork(o.node.dataDir); err != nil {
@@ -328,6 +334,7 @@ func (c *components) checks() []node.Check {
 func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	list = append(list, c.hangNotes()...)
+	list = append(list, c.chainNotes()...)
 	list = append(list, c.certificates.authorityNotes()...)
 	for _, check := range []node.Check{c.node.ProcessorCheck(), c.node.DiskSpeedCheck()} {
 		if !check.OK {

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/fsm"
@@ -78,6 +79,29 @@ func (o *depositOptions) identity() *fsmpb.Network {
 		return nil
 	}
 	return n
+}
+
+// splitIdentity divides [depositOptions.identity] into what the operator gave, and what the node
+// learned from a beacon node or from its data folder.
+func (o *depositOptions) splitIdentity() (given, learned *fsmpb.Network) {
+	given = o.identity()
+	learned = &fsmpb.Network{}
+	if given == nil || o.network != networkCustom {
+		return given, learned
+	}
+	if !o.flags.Changed("chain-id") {
+		learned.ChainId = given.GetChainId()
+		given.ChainId = 0
+	}
+	if !o.flags.Changed("genesis-validators-root") {
+		learned.GenesisValidatorsRoot = given.GetGenesisValidatorsRoot()
+		given.GenesisValidatorsRoot = nil
+	}
+	if !o.flags.Changed("genesis-time") {
+		learned.GenesisTime = given.GetGenesisTime()
+		given.GenesisTime = 0
+	}
+	return given, learned
 }
 
 // customGenesisTime returns 0 on a public network, whose genesis never changes, and if the time is unknown.
@@ -293,9 +317,6 @@ func (o *options) addGenesis(c *components) error {
 		return err
 	}
 	cfg.Timeout = networkTimeout
-	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil { // Invalid flags are reported where they are used.
-		cfg.Network.GenesisValidatorsRoot = chain.GenesisValidatorsRoot
-	}
 	c.genesis, err = beacon.NewGenesis(cfg)
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
@@ -306,9 +327,27 @@ func (o *options) addGenesis(c *components) error {
 	return nil
 }
 
+// checkChain fails while what beacon nodes answer now, or have answered at this node's start,
+// contradicts the data.
 func (c *components) checkChain(view *fsm.View) error {
 	if c.genesis == nil {
 		return nil
 	}
-	return c.genesis.CheckChain(view)
+	if err := c.genesis.CheckChain(view); err != nil {
+		return err
+	}
+	if !view.Contradicts(c.learnedNetwork) {
+		return nil
+	}
+	return fmt.Errorf("this node runs with %s from a beacon node's earlier answer, but the data has %s; "+
+		"see \"A member has another network\" in the runbook",
+		fsm.DescribeNetwork(c.learnedNetwork), fsm.DescribeNetwork(view.Network()))
+}
+
+// chainNotes returns a line for /readyz while [components.checkChain] fails.
+func (c *components) chainNotes() []node.Check {
+	if err := c.checkChain(c.node.View()); err != nil {
+		return []node.Check{{Name: overview.ChainCheck, Detail: err.Error()}}
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -104,6 +105,7 @@ func TestGenesisValidatorsAreLookedUpExceptOnMainnet(t *testing.T) {
 		var api validators.Config
 		require.NoError(t, o.addBeacon(&api))
 		require.Equal(t, c.unseen, api.GenesisUnseen, c)
+		require.True(t, api.DepositsUnseen, c)
 	}
 }
 
@@ -140,11 +142,20 @@ func TestResetStopsTheClusterUntilTheRecordIsCorrected(t *testing.T) {
 			s.start()
 			s.await(http.MethodGet, api+"/v1/attention", "", "The network was reset")
 			s.await(http.MethodPut, api+"/v1/cluster/network", `{"chainId":32382}`, `"genesisTime":1798000000`)
-			status, text := s.call(s.admin, http.MethodPost, api+"/v1/allocations", `{"namespace":"a","pod":"p","podUid":"1","keys":1}`)
+			const allocation = `{"namespace":"a","pod":"p","podUid":"1","keys":1}`
+			status, text := s.call(s.admin, http.MethodPost, api+"/v1/allocations", allocation)
 			require.Equal(t, http.StatusServiceUnavailable, status, text)
 			require.Contains(t, text, "a new cluster is needed")
+			s.await(http.MethodGet, api+"/readyz", "", `"ready":true`)
 
 			s.await(http.MethodPut, api+"/v1/cluster/network", `{"genesisTime":1798000600}`, `"chainId":32382`)
+			if keepsFile {
+				s.await(http.MethodGet, api+"/v1/attention", "", "If only the genesis time differs, restart it")
+				status, text = s.call(s.admin, http.MethodPost, api+"/v1/allocations", allocation)
+				require.Equal(t, http.StatusServiceUnavailable, status, text)
+				require.Contains(t, text, "runs with chain ID 32382")
+			}
+			s.await(http.MethodGet, api+"/readyz", "", `"ready":true`)
 			s.stop()
 			s.start()
 			s.await(http.MethodGet, api+"/v1/cluster", "", `"genesisTime":1798000600`)
@@ -160,4 +171,48 @@ func TestOneOddBeaconNodeDoesNotDefineTheNetwork(t *testing.T) {
 	p, err := askBeaconNodes(t.Context(), nil, []string{odd.URL, minimalBeaconNode(t).URL, minimalBeaconNode(t).URL})
 	require.NoError(t, err)
 	require.Equal(t, "1798000000", p.GenesisTime)
+}
+
+// parsed returns the options of a server with these flags.
+func parsed(t *testing.T, flags ...string) *options {
+	t.Helper()
+	o := &options{}
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	o.bind(f)
+	require.NoError(t, f.Parse(append(flags, "--data-dir", t.TempDir())))
+	return o
+}
+
+func TestOnlyGivenParametersDecideReadiness(t *testing.T) {
+	t.Parallel()
+	o := parsed(t, "--network=custom", "--beacon-api", minimalBeaconNode(t).URL, "--genesis-time=1798000000")
+	require.NoError(t, o.learnNetwork(t.Context()))
+	given, learned := o.deposits.splitIdentity()
+	require.Equal(t, "genesis time 1798000000", fsm.DescribeNetwork(given))
+	require.Regexp(t, `^chain ID 32382 and genesis validators root 0x5a0+$`, fsm.DescribeNetwork(learned))
+
+	cfg, err := o.beaconConfig()
+	require.NoError(t, err)
+	require.Equal(t, [32]byte{0x5a}, cfg.Network.GenesisValidatorsRoot, "a beacon node with another root is foreign")
+
+	given, learned = parsed(t, "--network=mainnet").deposits.splitIdentity()
+	require.Contains(t, fsm.DescribeNetwork(given), "chain ID 1 and genesis validators root")
+	require.Equal(t, "an unknown network", fsm.DescribeNetwork(learned))
+}
+
+func TestStartIndexesNeedNoExecutionClientIfGenesisValidatorsAreSearched(t *testing.T) {
+	t.Parallel()
+	config := func(network, index string, hasBeaconNode bool) (deposits.Config, error) {
+		return parsed(t, "--network", network, "--seed-start-indexes", index).deposits.config(hasBeaconNode)
+	}
+	cfg, err := config("custom", "4711", true)
+	require.NoError(t, err)
+	require.Equal(t, []uint64{4711}, cfg.StartIndexes)
+
+	_, err = config("custom", "4000000001", true)
+	require.ErrorContains(t, err, "expected at most 4000000000")
+	_, err = config("custom", "4711", false)
+	require.ErrorContains(t, err, "--execution-rpc is missing")
+	_, err = config("mainnet", "4711", true)
+	require.ErrorContains(t, err, "--execution-rpc is missing")
 }
