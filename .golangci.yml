@@ -85,6 +85,7 @@ linters:
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
             - github.com/keysteward/keysteward/node/test/porttest
+            - github.com/keysteward/keysteward/node/test/redirecttest
             - github.com/keysteward/keysteward/node/test/timetest
             - github.com/keysteward/keysteward/node/textfile
           deny: *ours

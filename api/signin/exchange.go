@@ -105,7 +105,7 @@ func (p *provider) requestTokens(ctx context.Context, client *oauth2.Config, cod
 	accepted := p.acceptedStyle.Load()
 	for _, style := range []oauth2.AuthStyle{oauth2.AuthStyleInHeader, oauth2.AuthStyleInParams} {
 		client.Endpoint.AuthStyle = style
-		tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(verifier))
+		tokens, err := client.Exchange(p.withClientForSecrets(ctx), code, oauth2.VerifierOption(verifier))
 		if err == nil {
 			p.acceptedStyle.Store(style)
 			return tokens, nil

@@ -68,6 +68,12 @@ func (p *provider) withClient(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, &http.Client{Transport: p.Transport, Timeout: providerTimeout})
 }
 
+// withClientForSecrets is for requests with the client's secret, a code or a token. The provider's
+// configuration and keys are public, so their requests may be redirected anywhere.
+func (p *provider) withClientForSecrets(ctx context.Context) context.Context {
+	return oidc.ClientContext(ctx, &http.Client{Transport: outside.SameServer(p.Transport), Timeout: providerTimeout})
+}
+
 func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,7 +146,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		return id, nil
 	}
 	var more map[string]any
-	info, err := discovered.UserInfo(p.withClient(ctx), oauth2.StaticTokenSource(tokens))
+	info, err := discovered.UserInfo(p.withClientForSecrets(ctx), oauth2.StaticTokenSource(tokens))
 	switch {
 	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ClientConfig builds a REST client configuration from a kubeconfig that [Flatten] returned. If the kubeconfig names an exec
@@ -37,5 +38,6 @@ func ClientConfig(flat []byte) (*rest.Config, error) {
 	config.WarningHandler = rest.NoWarnings{}
 	config.UserAgent = "keysteward"
 	config.QPS = -1
+	config.Wrap(outside.SameServer)
 	return config, nil
 }

@@ -29,6 +29,8 @@ type Client struct {
 func New(urls []string, user, password string, tlsConfig *tls.Config) *Client {
 	return &Client{urls: urls, user: user, password: password, http: &http.Client{
 		Transport: &http.Transport{TLSClientConfig: tlsConfig, MaxIdleConnsPerHost: 1 << 10},
+		// A signer never redirects, and no other server may get the token.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 

@@ -67,6 +67,7 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 			return nil, errors.New("the server has changed: restart this node")
 		}
 		config.Dial = redial.New(net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
+		config.Wrap(outside.SameServer)
 		transport, err := rest.TransportFor(config)
 		if err != nil {
 			return nil, err
@@ -102,15 +103,24 @@ func readConfig(source string, files *reload.Files) (config *rest.Config, err er
 	if source != InCluster {
 		config, err = fromFile(source, files)
 	} else {
-		config, err = rest.InClusterConfig()
-		if err == nil {
-			files.Add(config.CAFile, config.BearerTokenFile)
-		}
+		config, err = fromPod(rest.InClusterConfig, files)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return config, requireTLS(config)
+}
+
+// fromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the address is
+// internal, and as an IP address it matches no name in NO_PROXY.
+func fromPod(load func() (*rest.Config, error), files *reload.Files) (*rest.Config, error) {
+	config, err := load()
+	if err != nil {
+		return nil, err
+	}
+	files.Add(config.CAFile, config.BearerTokenFile)
+	config.Proxy = http.ProxyURL(nil)
+	return config, nil
 }
 
 // idleCloser closes the idle connections of the transport that client-go has wrapped.
@@ -213,7 +223,10 @@ func errorText(err error) string {
 		return string(reason)
 	}
 	var status apierrors.APIStatus
+	var redirect *outside.RedirectError
 	switch {
+	case errors.As(err, &redirect):
+		return redirect.Error()
 	case errors.As(err, &status):
 		return fmt.Sprintf("HTTP status %d", status.Status().Code)
 	case apierror.Explain(err).Untrusted:

@@ -1,6 +1,7 @@
 // Package outside calls services that are not part of the cluster, such as execution clients and beacon nodes. For every call:
 //
 //   - The credentials in the URL and in a file of headers are sent only to the service that they were given for.
+//     A request that has any follows no redirect to another server; see [SameServer].
 //   - An error has the service's own reason, and names the proxy if there was one. It never contains a credential, even if the
 //     service repeats it.
 //   - After a service has reported a rate limit, it gets no request until a pause has passed.
@@ -122,29 +123,14 @@ func (s *Service) send(ctx context.Context, client http.Client, q Request, heade
 	if host := header.Get("Host"); host != "" {
 		request.Host = host
 	}
-	if client.CheckRedirect == nil {
-		client.CheckRedirect = s.redirectWithout(header)
+	if len(header) > 0 || s.urlMayHaveCredential() {
+		client.Transport = SameServer(client.Transport)
 	}
 	return client.Do(request)
 }
 
-const maxRedirects = 10
-
-// redirectWithout returns a redirect policy that keeps the credentials from other servers. The default policy would pass on
-// most headers, and the path and query as Referer.
-func (s *Service) redirectWithout(header http.Header) func(*http.Request, []*http.Request) error {
-	return func(next *http.Request, earlier []*http.Request) error {
-		if len(earlier) >= maxRedirects {
-			return http.ErrUseLastResponse
-		}
-		if origin(next.URL) != s.Name {
-			next.Header.Del("Referer")
-			for name := range header {
-				next.Header.Del(name)
-			}
-		}
-		return nil
-	}
+func (s *Service) urlMayHaveCredential() bool {
+	return s.url.User != nil || s.url.RawQuery != "" || strings.Trim(s.url.Path, "/") != ""
 }
 
 func (s *Service) urlOf(pathAndQuery string) string {

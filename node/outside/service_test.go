@@ -28,7 +28,9 @@ func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	recorder := httptest.NewRecorder()
 	d(recorder, r)
-	return recorder.Result(), nil
+	response := recorder.Result()
+	response.Request = r
+	return response, nil
 }
 
 func call(t *testing.T, s *Service, handler direct) error {
@@ -52,17 +54,17 @@ const withCredentials = "http://userQQQQ:p%23QQQQ@node.example/v3/path-QQQQ%2F47
 func TestCredentialsGoOnlyToTheirService(t *testing.T) {
 	t.Parallel()
 	var requests []*http.Request
-	require.NoError(t, call(t, serviceAt(t, withCredentials), func(w http.ResponseWriter, r *http.Request) {
+	err := call(t, serviceAt(t, withCredentials), func(w http.ResponseWriter, r *http.Request) {
 		requests = append(requests, r)
-		if len(requests) == 1 {
-			http.Redirect(w, r, "http://other.example", http.StatusTemporaryRedirect)
-		}
-	}))
+		http.Redirect(w, r, "http://other.example"+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+	})
+	require.ErrorContains(t, err, "redirects to http://other.example,")
+	require.NotContains(t, err.Error(), "QQQQ")
+	require.Len(t, requests, 1)
 	require.Equal(t, "/v3/path-QQQQ%2F4711/eth/v1/duties?key=query-QQQQ%2B42&QQQQbare==&slot=1", requests[0].URL.RequestURI())
 	_, password, _ := requests[0].BasicAuth()
 	require.Equal(t, "p#QQQQ", password)
 	require.Equal(t, "Bearer header-QQQQ-0815", requests[0].Header.Get("X-Key"))
-	require.Equal(t, http.Header{"Accept": {"application/json"}}, requests[1].Header)
 }
 
 func TestRepeatedCredentialsAreRemoved(t *testing.T) {

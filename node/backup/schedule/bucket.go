@@ -114,7 +114,8 @@ func (c *BucketConfig) credentials() *credentials.Credentials {
 	if v, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil); err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
 		return credentials.NewEnvAWS()
 	}
-	return credentials.New(roleCredentials{&credentials.IAM{Endpoint: c.roleEndpoint, Client: &http.Client{Timeout: 10 * time.Second}}})
+	client := &http.Client{Transport: outside.SameServer(nil), Timeout: 10 * time.Second}
+	return credentials.New(roleCredentials{&credentials.IAM{Endpoint: c.roleEndpoint, Client: client}})
 }
 
 // roleCredentials gets the credentials of an IAM role, and reports why the role cannot be assumed. The provider chain of

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ethereum/go-ethereum/accounts/external"
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/rpc"
@@ -51,8 +50,8 @@ type External struct {
 	timeout      time.Duration
 	RefusalPause time.Duration
 
-	slot chan struct{}            // slot is a semaphore that allows one request at a time.
-	clef *external.ExternalSigner // clef is nil unless the signer is clef. Only the request in progress uses it.
+	slot   chan struct{} // slot is a semaphore that allows one request at a time.
+	isClef bool          // Only the request in progress uses isClef.
 
 	mu           sync.Mutex
 	late         *signRequest // late is a request that has timed out but is still running.
@@ -127,9 +126,10 @@ var errStillOpen = errors.New("an earlier request is still open")
 
 // ask waits until the previous request has ended, and then starts a new one.
 //
-// go-ethereum's client for clef does not take a context. So each request runs in a goroutine, at most one at a time, until
-// the signer responds or the connection fails. A late response is dropped. That is safe, because a transaction is sent only
-// after it has been committed to the Raft log.
+// A person may still be looking at a request that has timed out. So each request runs in a goroutine,
+// at most one at a time, until the signer responds or the connection fails. A late response is
+// dropped. That is safe, because a transaction is sent only after it has been committed to the Raft
+// log.
 func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*signRequest, error) {
 	if err := f.blocked(); err != nil {
 		return nil, err

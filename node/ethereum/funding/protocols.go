@@ -9,11 +9,13 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ethereum/go-ethereum/accounts"
-	"github.com/ethereum/go-ethereum/accounts/external"
+	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/rpc"
+	"github.com/ethereum/go-ethereum/signer/core/apitypes"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 const (
@@ -57,26 +59,44 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 // that call fails. The opposite order would not work with Web3Signer: it forwards unknown methods to an execution client,
 // and may not have one.
 func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
-	if f.clef == nil {
-		client, err := rpc.DialContext(ctx, f.endpoint)
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	client, err := rpc.DialOptions(ctx, f.endpoint, rpc.WithHTTPClient(&http.Client{Transport: outside.SameServer(nil)}))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	if !f.isClef {
 		signed, err := f.signTransaction(ctx, client, tx, chainID)
 		if err == nil || !isClef(ctx, client) {
 			return signed, err
 		}
-		f.clef, err = external.NewExternalSigner(f.endpoint)
-		if err != nil {
-			return nil, err
-		}
+		f.isClef = true
 	}
-	signed, err := f.clef.SignTx(accounts.Account{Address: f.address}, tx, chainID)
+	signed, err := f.signWithClef(ctx, client, tx, chainID)
 	if answer, ok := errors.AsType[rpc.Error](err); ok && answer.ErrorCode() == codeNoMethod {
-		f.clef = nil // The program at the endpoint is no longer clef.
+		f.isClef = false // The program at the endpoint is no longer clef.
 	}
 	return signed, err
+}
+
+// signWithClef calls account_signTransaction for an EIP-1559 transaction. The client that
+// go-ethereum has for this would follow any redirect.
+func (f *External) signWithClef(
+	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
+) (*types.Transaction, error) {
+	args := &apitypes.SendTxArgs{
+		ChainID: (*hexutil.Big)(chainID), From: common.NewMixedcaseAddress(f.address), Nonce: hexutil.Uint64(tx.Nonce()),
+		Value: hexutil.Big(*tx.Value()), Gas: hexutil.Uint64(tx.Gas()), Input: new(hexutil.Bytes(tx.Data())),
+		MaxFeePerGas: (*hexutil.Big)(tx.GasFeeCap()), MaxPriorityFeePerGas: (*hexutil.Big)(tx.GasTipCap()),
+		AccessList: new(tx.AccessList()),
+	}
+	if to := tx.To(); to != nil {
+		args.To = new(common.NewMixedcaseAddress(*to))
+	}
+	var result json.RawMessage
+	if err := client.CallContext(ctx, &result, "account_signTransaction", args); err != nil {
+		return nil, err
+	}
+	return transactionIn(result), nil
 }
 
 func isClef(ctx context.Context, client *rpc.Client) bool {
@@ -104,7 +124,7 @@ func (f *External) signTransaction(
 	return transactionIn(result), nil
 }
 
-// transactionIn decodes a result that is either the encoded transaction (Web3Signer) or an object that contains it (geth).
+// transactionIn decodes a result that is either the encoded transaction (Web3Signer) or an object that contains it (geth, clef).
 // It returns nil for any other result.
 func transactionIn(result json.RawMessage) *types.Transaction {
 	var object struct {

@@ -1,5 +1,5 @@
-// Package apierror explains why an API server returned no usable response. Its only import from
-// this module is package pki.
+// Package apierror explains why an API server returned no usable response. Its only imports from
+// this module are the packages outside and pki.
 package apierror
 
 import (
@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/pki"
 )
 
@@ -39,8 +40,11 @@ func Explain(err error) Reason {
 		errno    syscall.Errno
 		dns      *net.DNSError
 		network  net.Error
+		redirect *outside.RedirectError
 	)
 	switch {
+	case errors.As(err, &redirect):
+		return Reason{false, redirect.Error()}
 	case errors.As(err, &unknown):
 		return Reason{true, "the API server's certificate is not signed by the CA of the kubeconfig"}
 	case errors.As(err, &hostname):

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrEmpty means that a [Cluster] was not created by [Parse].
@@ -87,7 +89,8 @@ func (c Cluster) Config() (*rest.Config, error) {
 			CertData:   bytes.Clone(secret.certificate),
 			KeyData:    bytes.Clone(secret.key),
 		},
-		Proxy: http.ProxyURL(nil),
+		Proxy:         http.ProxyURL(nil),
+		WrapTransport: outside.SameServer,
 	}, nil
 }
 

@@ -70,6 +70,7 @@ func TestConfigOwesNothingToTheEnvironment(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, proxy)
 	config.Proxy = nil
+	config.WrapTransport = nil
 	require.Equal(t, &rest.Config{
 		Host: "https://10.0.0.1:6443",
 		TLSClientConfig: rest.TLSClientConfig{
