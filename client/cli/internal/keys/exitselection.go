@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -103,9 +104,38 @@ func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
 func staysWhenPoolExits(k wire.Key) bool {
 	unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
 	noValidator := unpaid && k.ValidatorIndex == nil
-	// Teams that share a mnemonic retire each other's keys.
-	othersRunIt := k.RetiredReason == "exported" || (k.RetiredReason == "operator" && isAdopted(k))
+	othersRunIt := k.RetiredReason == "exported" || mayBeAnotherTeams(k)
 	return isExiting(k.ValidatorStatus) || noValidator || othersRunIt
+}
+
+// mayBeAnotherTeams reports whether a key is adopted and retired. Teams that share a mnemonic retire
+// each other's keys, but an operator also retires her own if it has leaked.
+func mayBeAnotherTeams(k wire.Key) bool { return k.RetiredReason == "operator" && isAdopted(k) }
+
+// warnOfRetired names each validator that may keep losing stake although its pool has exited. A
+// status that the servers do not know yet counts as active.
+func (r *exitRun) warnOfRetired(keys []wire.Key) {
+	// The advice must not lead to the submission of an exit that was only to be signed.
+	flags := ""
+	switch {
+	case r.print:
+		flags = " --print"
+	case r.passwordFile != "":
+		flags = " --out FOLDER --password-file FILE"
+	case r.out != "":
+		flags = " --out FOLDER"
+	}
+	for _, k := range keys {
+		if !mayBeAnotherTeams(k) || isExiting(k.ValidatorStatus) {
+			continue
+		}
+		name := "a validator"
+		if k.ValidatorIndex != nil {
+			name = fmt.Sprintf("validator %d", *k.ValidatorIndex)
+		}
+		kit.Warn(r.cmd, fmt.Sprintf("%s is left out, because its key is adopted and retired, so another team may run it; "+
+			"if it is yours, name it: keysteward keys exit %s%s", name, k.Pubkey, flags))
+	}
 }
 
 // ofPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
@@ -115,6 +145,7 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		return nil, err
 	}
 	total := len(keys)
+	r.warnOfRetired(keys)
 	keys = slices.DeleteFunc(keys, staysWhenPoolExits)
 	// The servers learn validator indexes with a delay. Keys without a known index are sorted to the front, because any of
 	// them could turn out to have the lowest index.

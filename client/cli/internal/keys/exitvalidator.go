@@ -56,7 +56,8 @@ index, however young; the column OBSTACLE says from when it is valid.
 files are kept, so repeating the command adds only the missing ones.
 
 --pool without public keys takes all of the pool's validators that do not exit yet, except
-exported keys, and adopted keys that an operator has retired.
+exported keys, and adopted keys that an operator has retired. The command warns of each
+such adopted validator, also with --quiet. To exit it, name its key.
 
 Signed and submitted exits both count toward the servers' --max-exits-per-day.
 
