@@ -52,7 +52,7 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 		"seed: 64":           "write seed:64 or seed:64-127",
 		"seed:64-":           "write seed:64 or seed:64-127",
 		"seed:64,100":        "can be one validator index or several",
-		"7 seed:64":          "has public keys and numbers",
+		"7 seed:64":          "has indexes of the seed and bare numbers",
 	} {
 		retired, got := retire(list, "-")
 		require.Contains(t, got.err, says, list)
@@ -62,6 +62,31 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 	sh.rejects(t, "keys show seed:64-66", ExitUsage, "takes one public key here, but seed:64-66 names 3")
 	sh.rejects(t, "deposits consolidate seed:64 --into index:1064", ExitUsage, "--into is the same key")
 	sh.rejects(t, "deposits consolidate index:1064 --into seed:64", ExitUsage, "--into is the same key")
+}
+
+func TestWhatNearlyMakesARangeIsRefused(t *testing.T) {
+	t.Parallel()
+	sh, retire := indexed(t, keyOfSeed(64), keyOfSeed(65), keyOfSeed(66))
+	for _, list := range []string{
+		"seed:64 - 1066", "seed:64 - seed:66", "seed:64 -1066", "seed:64- 1066", "seed:64 1066", "seed:64\n1066", "seed:64\n- 1066",
+		"seed:64 – 1066", "seed:64 to seed:66", "seed:64 .. 1066", "seed:64..66", "seed:64–66", "seed:64-seed:66", "seed 64-66",
+		"seed=64-66", "seed64-66", "64-66", "64..66", "64—66", "64:66", "[64-66]", "{64..66}", "1064 - 1066", "1064- 1066",
+		"index:1064-1066", "index:1064 - index:1066",
+	} {
+		for form, args := range map[string][]string{
+			"arguments": strings.Fields(list), "one argument": {list}, "file": {"--keys-file", writeFile(t, list)},
+		} {
+			retired, got := retire("", args...)
+			require.Equal(t, ExitUsage, got.code, "%q as %s: %s", list, form, got.err)
+			require.Contains(t, got.err, "seed:64-127", "%q as %s", list, form)
+			require.Empty(t, retired, "%q as %s", list, form)
+		}
+	}
+	sh.rejects(t, "keys show 64-66", ExitUsage, "seed:64-127")
+	for _, args := range [][]string{{"seed:64", "seed:65", "-"}, {"-", "seed:64", "seed:65"}, {keyOfSeed(64).Pubkey, "-", "seed:65"}} {
+		retired, got := retire("seed:66", args...)
+		require.Len(t, retired, 3, "this dash is standard input: %s", got.err)
+	}
 }
 
 func TestTableWithoutTheColumnPubkeyIsExplained(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
@@ -36,6 +37,7 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
 	kit.WithoutVariable(cmd, FlagKeysFile)
+	cmd.SetFlagErrorFunc(flagOrRangeError)
 	run := cmd.RunE
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -61,6 +63,14 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 		return run(cmd, keys)
 	}
 	return cmd
+}
+
+// flagOrRangeError explains "seed:4 -11", whose second half looks like a flag.
+func flagOrRangeError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && validatorIndex.MatchString(unknown.GetSpecifiedName()) {
+		return kit.Usagef("%w: %w", err, errNearRange)
+	}
+	return kit.FlagError(cmd, err)
 }
 
 // keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations and indexes.

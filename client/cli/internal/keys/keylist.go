@@ -32,6 +32,10 @@ const (
 	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
 	// maxGroupedNumber is more than the length of any text that groupedNumber matches, in bytes.
 	maxGroupedNumber = 40
+	// rangeEnd matches one end of a range, or nothing.
+	rangeEnd = `(?:(?:seeds?|index)[:=]?)?[{(]?[0-9]{0,10}[})]?`
+	// rangeDash matches what people write between the ends.
+	rangeDash = `(?:[\p{Pd}−~:…]{1,2}|\.{2,3}=?|to|through)`
 )
 
 var (
@@ -40,7 +44,12 @@ var (
 	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?$`)
 	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name or content of a column.
 	attemptedKey = regexp.MustCompile(`^(0x|index:|[0-9]+$|[0-9a-f]{8})`)
+	// nearRange matches a word that is a range in another notation, such as 0-63 or index:0..63, or a
+	// part of a range with spaces.
+	nearRange = regexp.MustCompile(`^(?:` + rangeEnd + rangeDash + rangeEnd + `|seeds?[:=]?[0-9]{0,10})$`)
 )
+
+var errNearRange = errors.New("this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
 
 // keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower case. Errors show its position
 // but not its text, because the text could be a secret that was pasted by mistake.
@@ -67,6 +76,7 @@ type keyList struct {
 	use   keyUse
 	names []keyName
 	kinds map[string]nameKind
+	has   kindSet
 }
 
 func newKeyList(use keyUse) *keyList { return &keyList{use: use, kinds: make(map[string]nameKind)} }
@@ -80,7 +90,7 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 		files = append(files, kit.FlagText(cmd, FlagKeysFile))
 	}
 	for i, arg := range args {
-		if arg == "-" {
+		if arg == "-" && !continuesRange(args, i) {
 			files = append(files, arg)
 			continue
 		}
@@ -98,7 +108,22 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 	if len(list.names) == 0 && len(args)+len(files) > 0 {
 		return nil, kit.Usagef("the list of keys is empty")
 	}
+	// This covers the whole list, because the shell turns the lines of $(cat FILE) into arguments.
+	if list.has[seedName] && list.has[numberName] {
+		return nil, kit.Usagef("the list has indexes of the seed and bare numbers: write a range as seed:64-127, without spaces, " +
+			"another index of the seed as seed:127, and a validator index as index:127")
+	}
 	return list.names, nil
+}
+
+// continuesRange reports whether the dash at args[i] stands between an index and another argument,
+// as in "4 - 11". Such a dash does not mean standard input.
+func continuesRange(args []string, i int) bool {
+	if i == 0 || i == len(args)-1 {
+		return false
+	}
+	kind, err := severalKeys.kindOf(strings.ToLower(args[i-1]))
+	return err != nil || kind != publicKeyName
 }
 
 // keysOfFlag returns the names in the value of a flag.
@@ -176,10 +201,7 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 type kindSet [nameKinds]bool
 
 func (s kindSet) mixesKeysAndNumbers() bool {
-	if s[publicKeyName] {
-		return s[numberName] || s[indexName]
-	}
-	return s[seedName] && s[numberName]
+	return s[publicKeyName] && (s[numberName] || s[indexName])
 }
 
 // nameError is about a text with names. Its position is added later, because formatting one for every line would take longer
@@ -266,6 +288,7 @@ func (l *keyList) add(word string) (nameKind, error) {
 		return kind, fmt.Errorf("the list names more than %d keys: divide it", maxKeyNames)
 	}
 	l.kinds[word] = kind
+	l.has[kind] = true
 	l.names = append(l.names, keyName{text: word, kind: kind})
 	return kind, nil
 }
@@ -285,6 +308,8 @@ func (use keyUse) kindOf(word string) (nameKind, error) {
 		return numberName, nil
 	case use.allowsAbbreviation(word):
 		return publicKeyName, nil
+	case nearRange.MatchString(word):
+		return 0, errNearRange
 	case use == shownKey:
 		return 0, fmt.Errorf("%w; give all of its digits, or at least the first four, or a validator index", withoutCharacter(err, word))
 	}
