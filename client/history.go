@@ -75,7 +75,7 @@ func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, 
 // so its validator misses no duties.
 func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
-	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest {
+	if p := (*Problem)(nil); errors.As(err, &p) && p.Type != typeBlank && p.Status == http.StatusBadRequest {
 		// Retry without ExportID, because older servers reject that field.
 		return c.ExportHistory(ctx, keys, false)
 	}

@@ -122,6 +122,9 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 		return nil, retryAfter(r.header), &KubeconfigPendingError{Pending: pending, what: o.text()}
 	}
 	media, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
+	if media != mediaYAML && r.cluster() == "" {
+		return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with %q", o.text(), ErrAnswer, media)
+	}
 	if media != mediaYAML || len(r.body) == 0 {
 		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.text(), ErrAnswer, r.status, len(r.body), media)
 	}

@@ -26,6 +26,7 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 		return wire.Lease{}, err
 	}
 	q.path += "/lease"
+	q.patient = true
 	q.query = url.Values{"podUid": {podUID}}
 	if begin {
 		q.query.Set("begin", "true")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -41,11 +42,12 @@ const (
 	TypeCertificateRefused = "certificate-refused"
 )
 
-// typeBlank is the type of an error answer that is no problem document.
+// typeBlank is the type of an error answer that is not Keysteward's problem document.
 const typeBlank = "about:blank"
 
 var (
-	// ErrUnavailable is wrapped when no server could answer in time.
+	// ErrUnavailable is wrapped when no server could answer in time, or when another program, such as
+	// a gateway, has answered with an error in Keysteward's place.
 	ErrUnavailable = errors.New("no server could answer")
 	// ErrOutcomeUnknown is wrapped when a change may or may not have happened. Repeating the call is safe, except for
 	// restoring a backup, [Client.Act], and [Client.Transfer] without a target.
@@ -57,7 +59,8 @@ var (
 	ErrAnswer = errors.New("the server's answer cannot be trusted")
 )
 
-// Problem is an error answer (RFC 9457).
+// Problem is an error answer (RFC 9457). If its type is about:blank, it is not known to come from
+// Keysteward, and its status is no refusal.
 type Problem wire.Problem
 
 // Error returns the detail, status, type, and the request ID for searching server logs.
@@ -84,10 +87,11 @@ func IsType(err error, problemType string) bool {
 	return ok && p.Type == problemType
 }
 
-// decodeProblem decodes an error answer. If the answer is not a problem document, the result has the type about:blank (RFC 9457).
+// decodeProblem decodes an error answer. If the answer is not Keysteward's problem document, the
+// result has the type about:blank (RFC 9457).
 func (c *Client) decodeProblem(r reply) *Problem {
 	var p Problem
-	if err := json.Unmarshal(r.body, &p); err != nil || p.Type == "" {
+	if err := json.Unmarshal(r.body, &p); err != nil || !p.isOurs(r) {
 		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: c.pageText(r)}
 	}
 	p.Status = r.status
@@ -97,12 +101,34 @@ func (c *Client) decodeProblem(r reply) *Problem {
 	return &p
 }
 
+// ourType matches the types of Keysteward's problems. Those of other programs are usually URLs.
+var ourType = regexp.MustCompile(`^[a-z0-9-]+$`)
+
+// isOurs tells Keysteward's problem from a gateway's. A node names no cluster before it has joined
+// one, but every problem has the status and the request's ID.
+func (p *Problem) isOurs(r reply) bool {
+	return ourType.MatchString(p.Type) && (r.cluster() != "" || (p.Status == r.status && p.RequestID != ""))
+}
+
+// isFromGateway reports whether another program has answered a call with an error. Only Keysteward
+// can refuse, so that is an outage, whatever its status. An answer to HEAD has no body, and leaves
+// the question open.
+func (q call) isFromGateway(err error) bool {
+	return IsType(err, typeBlank) && q.method != http.MethodHead
+}
+
+// outlasts reports whether a call goes on after a gateway's error, as it does after status 503.
+// Other calls end at once, because a person waits who may have given a wrong address.
+func (q call) outlasts(err error) bool {
+	return (q.retryForever || q.patient) && q.isFromGateway(err)
+}
+
 // pageText quotes the error page of another program, such as an ingress. Such a page can repeat the request's token.
 func (c *Client) pageText(r reply) string {
 	token, _ := c.token()
 	text := outside.Secrets{string(token)}.Reason(r.body)
 	if text == "" {
-		return strings.TrimSpace("the server gave no reason for its answer " + http.StatusText(r.status))
+		text = http.StatusText(r.status)
 	}
-	return fmt.Sprintf("the server, or a proxy in front of it, answered %q", text)
+	return fmt.Sprintf("something other than Keysteward, such as a gateway, answered %q", text)
 }

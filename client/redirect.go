@@ -90,7 +90,11 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	if succeeded || accepted {
 		return r, checkOurs(r, q)
 	}
-	return r, c.decodeProblem(r)
+	p := c.decodeProblem(r)
+	if q.method == http.MethodHead {
+		p.Detail = "" // Without a body, it is unknown who has answered.
+	}
+	return r, p
 }
 
 // follow returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to

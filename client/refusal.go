@@ -92,7 +92,7 @@ func (c *Client) mayBeOwn(q call, f refusal) bool {
 	isRead := q.method == http.MethodGet
 	unknownOrForbidden := status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusForbidden
 	switch w := c.weigh(f); {
-	case isTemporary(status):
+	case isTemporary(status), q.outlasts(f.problem):
 		return false
 	case w == ofForeignCluster:
 		return isRead || status < http.StatusInternalServerError
@@ -184,7 +184,7 @@ func checkOurs(r reply, q call) error {
 	if !expectsJSON || r.cluster() != "" || len(r.body) == 0 || json.Valid(r.body) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s did not answer with JSON: is it a Keysteward node?", ErrAnswer, origin(r.from))
+	return fmt.Errorf("%w: %s did not answer with JSON: something other than Keysteward answers there", ErrAnswer, origin(r.from))
 }
 
 // ErrClustersDiffer is wrapped by the error of [Client.CompareServers].

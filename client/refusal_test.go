@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -38,7 +39,7 @@ func (s *canned) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	if s.page != "" {
 		_, _ = io.WriteString(w, s.page)
 	} else {
-		fmt.Fprintf(w, `{"type":"status-%d"}`, status)
+		fmt.Fprintf(w, `{"type":"status-%d","status":%[1]d,"requestId":"1"}`, status)
 	}
 }
 
@@ -129,9 +130,12 @@ func TestRefusalOfAnIngressEndsTheCall(t *testing.T) {
 			t.Parallel()
 			c := clientOfCanned(t, &canned{statuses: []int{status}, page: "<html><h1>No &amp; never</h1>\n" + token + "</html>"})
 			c.config.Token = token
+			var pauses atomic.Int32
+			c.config.Trouble = func(error) { pauses.Add(1) }
 			c.members = []*url.URL{{Scheme: "http", Host: porttest.Reserve(t).String()}}
 			_, err := c.do(t.Context(), call{method: http.MethodPost, path: "/v1/x"})
-			require.NotErrorIs(t, err, ErrUnavailable, "the call has waited for a member that is out of reach")
+			require.Zero(t, pauses.Load(), "the call has waited for a member that is out of reach")
+			require.Equal(t, status != http.StatusOK, errors.Is(err, ErrUnavailable))
 			require.ErrorContains(t, err, want)
 		})
 	}

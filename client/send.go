@@ -41,6 +41,8 @@ type call struct {
 	limit int64
 	// retryForever makes the call retry until the context ends, regardless of Config.RetryFor.
 	retryForever bool
+	// patient makes a call with a time limit retry after any error of a gateway.
+	patient bool
 	// trouble receives the reasons why this call is delayed. If trouble is nil, Config.Trouble receives them.
 	trouble func(error)
 	// accepts reports whether a status other than 2xx counts as success. It may be nil.

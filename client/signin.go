@@ -87,7 +87,8 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 		}
 	}
 	code := wire.SignInCode{Code: query.Get("code"), Verifier: string(s.verifier)}
-	session, err := doAs[wire.SessionToken](ctx, s.client, call{method: http.MethodPost, path: commandLinePath, json: code})
+	q := call{method: http.MethodPost, path: commandLinePath, json: code, patient: true}
+	session, err := doAs[wire.SessionToken](ctx, s.client, q)
 	if err != nil {
 		return "", fmt.Errorf("finish the sign-in: %w", err)
 	}

@@ -31,7 +31,8 @@ func (r refused) Is(target error) bool { return target == ErrRefused }
 // succeeded, so the error is returned unchanged.
 func markRefused(err error, asked bool) error {
 	p, answered := errors.AsType[*Problem](err)
-	definite := answered && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
+	ours := answered && p.Type != typeBlank
+	definite := ours && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
 	if !asked && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
 		return refused{err}
 	}

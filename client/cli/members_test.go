@@ -58,7 +58,7 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 			return answer(http.StatusOK, wire.Transferred{Leader: "n2-00000002"})
 		case r.Method == http.MethodDelete && r.URL.RawQuery == "":
 			return answer(http.StatusConflict,
-				wire.Problem{Type: "less-tolerant", Status: http.StatusConflict, Detail: "the loss of 0 voters instead of 1"})
+				wire.Problem{RequestID: "1", Type: "less-tolerant", Status: http.StatusConflict, Detail: "the loss of 0 voters instead of 1"})
 		}
 		return answer(http.StatusNoContent, nil)
 	}

@@ -36,7 +36,7 @@ func TestRestoreCommands(t *testing.T) {
 			if len(now.Missing) > 0 {
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusConflict)
-				tell(w, wire.Problem{Type: "restore-incomplete", Title: "not yet", Status: 409, Detail: now.Missing[0].Detail})
+				tell(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: 409, Detail: now.Missing[0].Detail})
 				return true
 			}
 			w.WriteHeader(http.StatusNoContent)
@@ -155,7 +155,7 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 				if r.Method == http.MethodPost && asked <= 2 {
 					w.Header().Set("Content-Type", "application/problem+json")
 					w.WriteHeader(http.StatusConflict)
-					tell(w, wire.Problem{Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
+					tell(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
 					return true
 				}
 				if r.Method == http.MethodPost {

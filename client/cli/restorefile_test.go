@@ -105,7 +105,7 @@ func TestRestoreErrors(t *testing.T) {
 	refusing, _, _ := restores(t, func(w http.ResponseWriter) {
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusConflict)
-		_ = json.NewEncoder(w).Encode(wire.Problem{Type: "older-backup", Title: "x", Status: 409, Detail: "3 keys would be lost"})
+		_ = json.NewEncoder(w).Encode(wire.Problem{RequestID: "1", Type: "older-backup", Title: "x", Status: 409, Detail: "3 keys would be lost"})
 	})
 	got := at(refusing).run(t, "restore", path, "--yes")
 	require.Equal(t, ExitFailure, got.code)

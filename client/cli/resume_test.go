@@ -88,7 +88,7 @@ func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
 		case seen.Reason != "":
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusBadRequest)
-			require.NoError(t, json.NewEncoder(w).Encode(wire.Problem{Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"}))
+			tell(w, wire.Problem{RequestID: "1", Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
 		default:
 			resumed.Add(1)
 			w.WriteHeader(http.StatusNoContent)

@@ -51,7 +51,7 @@ func sealed(t *testing.T) (sh shell, changes func() []string) {
 			mu.Unlock()
 			if r.Method == http.MethodDelete && r.URL.Query().Get("force") == "" {
 				return answer(http.StatusConflict,
-					wire.Problem{Type: "members-stranded", Status: http.StatusConflict, Title: "Members would be sealed for good", Detail: "n2"})
+					wire.Problem{RequestID: "1", Type: "members-stranded", Status: http.StatusConflict, Detail: "n2"})
 			}
 			w.WriteHeader(http.StatusNoContent)
 			return true
@@ -132,7 +132,7 @@ func TestSealWithUnreachableNodes(t *testing.T) {
 				}
 				w.WriteHeader(http.StatusForbidden)
 				require.NoError(t,
-					json.NewEncoder(w).Encode(wire.Problem{Type: "forbidden", Status: http.StatusForbidden, Title: "no", Detail: "not you"}))
+					json.NewEncoder(w).Encode(wire.Problem{RequestID: "1", Type: "forbidden", Status: http.StatusForbidden, Detail: "not you"}))
 				return true
 			}
 			got := at(cluster).run(t, "seal", "status")

@@ -65,7 +65,8 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary
 	for {
 		a, err := p.askAll(ctx, r, body, m)
 		if err == nil {
-			return a, nil
+			// A gateway's error starts no new inquiry, just as a node's failure does not.
+			return a, gatewayError(r, a)
 		}
 		if sleep.For(ctx, pauses.Next()) != nil {
 			return nil, err

@@ -3,6 +3,7 @@ package signerproxy
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/signerreason"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // This file finds the kind of a node's answer (inquiry.go), and remembers the refusals on which the
@@ -39,7 +41,7 @@ func kindOf(r *http.Request, a *answer) replyKind {
 		return nodeFailure
 	case mayProtect && signerreason.Code(f.Reason).Class() != signerreason.Local:
 		return finalRefusal
-	case f.Code == 0 && !a.isOurs():
+	case !a.isSignersFailure(f):
 		return notKeysteward
 	case a.status == http.StatusUnauthorized:
 		return tokenRefused
@@ -99,6 +101,27 @@ func (a *answer) cluster() string { return a.header.Get(wire.ClusterHeader) }
 
 func (a *answer) isOurs() bool {
 	return a.cluster() != "" || a.header.Get(wire.SignerBatchHeader) != ""
+}
+
+// isSignersFailure tells a signer's error from a gateway's, which may be JSON with a code too. Old
+// signers, and those that have not joined a cluster, are known only by the body.
+func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
+	repeatsMessage := f.Error != "" && f.Error == f.Message
+	hasOurReason := signerreason.Code(f.Reason).Class() == signerreason.Local
+	return a.isOurs() || (f.Code == a.status && (repeatsMessage || hasOurReason))
+}
+
+// gatewayError returns an error if an answer would pass for a refusal, but is another program's.
+// Status 412 for a signature always counts as a refusal: a gateway may have replaced only the body,
+// and a client that repeats the request could get the signature from another member.
+func gatewayError(r *http.Request, a *answer) error {
+	mayProtect := a.status == http.StatusPreconditionFailed && r.URL.Path != sharePath
+	resemblesRefusal := a.status >= http.StatusMultipleChoices && a.status < http.StatusInternalServerError
+	if !resemblesRefusal || mayProtect || a.isSignersFailure(failureIn(a.body)) {
+		return nil
+	}
+	return fmt.Errorf("something other than Keysteward, such as a gateway, answered with status %d: %q",
+		a.status, outside.Secrets{}.Reason(a.body))
 }
 
 const (

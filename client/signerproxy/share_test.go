@@ -82,7 +82,7 @@ func TestBadDays(t *testing.T) {
 func TestRefusedPodSaysWhyAndStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	p := newPod(t)
-	p.leader.failure = status(http.StatusNotFound, `{"code":404,"message":"unknown pool lido"}`)
+	p.leader.failure = status(http.StatusNotFound, `{"code":404,"message":"unknown pool lido","error":"unknown pool lido"}`)
 	p.client.keys["0xa"] = ""
 	p.start().awaitReadiness("503 .*status 404: unknown pool lido")
 	p.settle()

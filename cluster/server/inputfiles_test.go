@@ -89,6 +89,7 @@ func newFileBench(t *testing.T) *fileBench {
 			return
 		}
 		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, `{"type":"forbidden","status":403,"requestId":"1"}`)
 	}))
 	front.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Pair(t, hosts)}}
 	front.StartTLS()

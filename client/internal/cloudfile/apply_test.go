@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/clienttest"
 )
 
 func TestRejectedFileLeavesNoUserWithItsFormerOwner(t *testing.T) {
@@ -42,7 +43,8 @@ func TestRejectedRollbackIsNotCalledApplied(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if r.Method == http.MethodPut {
-			w.WriteHeader(http.StatusBadRequest)
+			clienttest.Problem(w, http.StatusBadRequest, "invalid-field", "no")
+			return
 		}
 		_, _ = w.Write([]byte("{}"))
 	}))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -214,8 +213,8 @@ func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters c
 	}
 	again := "keysteward clouds clusters " + verb + " " + strings.Join(args, " ")
 	result, err := check(ctx, args[1])
-	switch p, answered := errors.AsType[*client.Problem](err); {
-	case answered && !f.moveClouds && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed):
+	switch {
+	case !f.moveClouds && kit.IsUnknownRoute(err):
 		f.note(cmd, "note: the leader's version cannot test clusters")
 	case err != nil && f.moveClouds:
 		return fmt.Errorf("the cluster is stored, but its logical clouds may not have moved: %w; run %s", err, again)

@@ -195,8 +195,8 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
 	if meaning(err) == credential.Gone {
-		// Drop the error, which does not say why the certificate is unavailable. The caller then requests a new certificate,
-		// and the answer to that request gives the reason.
+		// Drop the error, which says neither why the certificate is unavailable nor who has
+		// answered. The caller then requests a new certificate, and that answer says both.
 		return false, nil
 	}
 	return serial != "" && serial == cmp.Or(kept.Serial, kept.Version), err
@@ -215,6 +215,8 @@ func meaning(err error) credential.Meaning {
 	case isPending:
 		return credential.Pending
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded), answered && problem.Status >= 500:
+		return credential.Away
+	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect): // This is a gateway's page, or the way to it.
 		return credential.Away
 	case answered:
 		return credential.Gone

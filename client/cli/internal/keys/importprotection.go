@@ -100,7 +100,8 @@ func (r *importRun) checkChain(ctx context.Context) error {
 			}
 			return nil
 		}
-		if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Status < http.StatusInternalServerError {
+		problem, answered := errors.AsType[*client.Problem](err)
+		if answered && problem.Status < http.StatusInternalServerError && !errors.Is(err, client.ErrUnavailable) {
 			err = problem
 		}
 		if err != nil {
@@ -113,9 +114,7 @@ func (r *importRun) checkChain(ctx context.Context) error {
 // storesNoHistory reports whether err means that the servers cannot store slashing protection, because they do not know
 // the beacon chain or are too old.
 func storesNoHistory(err error) bool {
-	problem, ok := errors.AsType[*client.Problem](err)
-	return ok && (problem.Type == client.TypeNoWatermarks || problem.Status == http.StatusNotFound ||
-		problem.Status == http.StatusMethodNotAllowed)
+	return client.IsType(err, client.TypeNoWatermarks) || kit.IsUnknownRoute(err)
 }
 
 // postHistories sends all slashing protection entries of the keys. A request can name a key only once, so a key with
