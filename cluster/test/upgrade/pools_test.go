@@ -115,7 +115,7 @@ func (c *cluster) requirePauses() {
 	chain := c.nodes.Beacon()
 	var paused []string
 	for _, a := range assignments.Assignments {
-		if !strings.HasPrefix(a.Pod, "remote-") {
+		if !strings.HasPrefix(a.Pod, "remote-") || a.Pod == assumingPod {
 			continue
 		}
 		signer := signerOf(t, c.nodes, a.Pod)
