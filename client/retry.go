@@ -90,7 +90,7 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		r, done, err := c.round(ctx, t)
 		r.uncertain = t.uncertain
 		if done {
-			return r, err
+			return r, t.asOutage(err)
 		}
 		if t.leaderDown && t.quick < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
 			t.quick++
@@ -103,6 +103,14 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 			return r, err
 		}
 	}
+}
+
+// asOutage marks a gateway's error that ends a call as an outage, unless it is marked already.
+func (t *callState) asOutage(err error) error {
+	if !t.q.isFromGateway(err) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) {
+		return err
+	}
+	return t.withOutcome(fmt.Errorf("%w: %w", ErrUnavailable, err))
 }
 
 // doAs is [Client.do] for a call whose answer is a T.
@@ -241,14 +249,14 @@ func (t *callState) record(server string, r reply, err error) (final bool) {
 		return true
 	}
 	if p, ok := errors.AsType[*Problem](err); ok {
-		if !isTemporary(p.Status) {
+		if mayHaveActed(p) && t.q.method != http.MethodGet && t.q.method != http.MethodHead {
+			t.uncertain = true
+		}
+		if !isTemporary(p.Status) && !t.q.outlasts(p) {
 			return true
 		}
 		if p.Type == TypeBeaconUnavailable {
 			t.beacon = p
-		}
-		if mayHaveActed(p) && t.q.method != http.MethodGet {
-			t.uncertain = true
 		}
 		if wait := retryAfter(r.header); wait > 0 && (t.retryAfter == 0 || wait < t.retryAfter) {
 			t.retryAfter = wait
@@ -350,10 +358,11 @@ func isTemporary(status int) bool {
 	}
 }
 
-// mayHaveActed reports whether a request may have taken effect despite this answer. A load balancer answers 502 or 504 also if the
-// server failed after it had received the request.
+// mayHaveActed reports whether a request may have taken effect despite this answer. A gateway
+// answers 502, 504 or a status of its own also if the server failed after it had the request.
 func mayHaveActed(p *Problem) bool {
-	return p.Type == TypeOutcomeUnknown || p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout
+	gatewayFailed := p.Type == typeBlank && p.Status >= http.StatusInternalServerError && p.Status != http.StatusServiceUnavailable
+	return p.Type == TypeOutcomeUnknown || gatewayFailed || p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout
 }
 
 // neverSent reports whether a request certainly reached no server that would process it.
