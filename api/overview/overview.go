@@ -81,7 +81,7 @@ type snapshot struct {
 	gloas   beacon.Fork
 	// genesis is zero if it is unknown.
 	genesis time.Time
-	// standstill is nil unless the leader's beacon nodes show no recent blocks.
+	// standstill is nil unless the leader's beacon nodes show no recent blocks of a custom network.
 	standstill *beacon.Standstill
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time

@@ -44,9 +44,9 @@ The confirmation is recorded. After the usual wait the keys are free. An importe
 waits until its deposit is found on the chain, unless you give --without-deposit.
 
 If the servers have a beacon node, the keys also wait until the chain has shown two whole
-epochs without their activity, unless you give --without-chain-check. A key that signs
-meanwhile stays in quarantine, and keysteward status reports it: stop its validator, then
-repeat this command.
+epochs without their activity. A key that signs meanwhile stays in quarantine, and
+keysteward status reports it: stop its validator, then repeat this command. Use
+--without-chain-check on a test network whose blocks must come from these keys.
 
 While a beacon node shows that genesis is still to come, the keys skip the wait and that
 check. --all-adopted then needs --without-chain-check, because it includes the keys of

@@ -85,7 +85,7 @@ func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate
 	if len(keys) == 0 {
 		return nil
 	}
-	if err := settled.checkConclusive(); err != nil {
+	if err := settled.checkConclusive(w.adviceOnFewVotes()); err != nil {
 		return err
 	}
 	return w.noteQuiet(ctx, s, keys, settled.epoch)

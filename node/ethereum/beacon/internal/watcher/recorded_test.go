@@ -48,7 +48,7 @@ func TestRecordedBlocksAgreeWithTheRewards(t *testing.T) {
 	require.NoError(t, err)
 	r, err := w.recordOf(t.Context(), c, recordedEpoch)
 	require.NoError(t, err)
-	require.NoError(t, r.checkConclusive())
+	require.NoError(t, r.checkConclusive(""))
 	require.Len(t, r.missedBlocks, 8-len(r.blocks))
 
 	type reward struct {

@@ -64,7 +64,7 @@ func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *f
 	if err != nil {
 		return err
 	}
-	evidence := &restoreEvidence{epoch: epoch, active: v.active, doubt: v.checkConclusive()}
+	evidence := &restoreEvidence{epoch: epoch, active: v.active, doubt: v.checkConclusive(w.adviceOnFewVotes())}
 	if evidence.doubt == nil {
 		var indexes []uint64
 		for _, k := range unusedKeys(view) {

@@ -24,9 +24,9 @@ func (s *Standstill) String() string {
 }
 
 // standstillOf judges the heads that the beacon nodes have answered in one slot. It returns nil if the chain has recent blocks, or
-// if none has answered.
+// if none has answered. A public network does not stand still: its beacon nodes are stuck.
 func (w *Watcher) standstillOf(heads []uint64, now time.Time) *Standstill {
-	if len(heads) == 0 {
+	if len(heads) == 0 || !w.mayWaitForOurKeys() {
 		return nil
 	}
 	s := &Standstill{Head: slices.Max(heads)}

@@ -186,7 +186,7 @@ type Summary struct {
 	Outages []Span `json:"outages,omitempty"`
 	// Problem is why the last attempt to read duties failed although a beacon node was usable.
 	Problem string `json:"problem,omitempty"`
-	// Standstill is nil while the chain has recent blocks, or no beacon node is usable.
+	// Standstill is nil while the chain has recent blocks, or no beacon node is usable, and on a public network.
 	Standstill *Standstill `json:"standstill,omitempty"`
 }
 

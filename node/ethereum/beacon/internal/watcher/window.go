@@ -254,13 +254,13 @@ func (w *window) votesOf(ctx context.Context, c *beaconapi.Client, epoch uint64)
 // checkConclusive checks that a missing vote in this epoch proves that the validator was not running. That requires all blocks
 // of the epoch, and the votes of at least half of the validators. A chain with fewer votes may be a minority fork, and the
 // validator may be voting on another fork.
-func (v *votes) checkConclusive() error {
+func (v *votes) checkConclusive(advice string) error {
 	if !v.whole {
 		return fmt.Errorf("the beacon node has not served all blocks of epoch %d", v.epoch)
 	}
 	if voters := v.included.Count(); 2*voters < v.committees.Active {
-		return fmt.Errorf("the chain has the votes of only %d of %d validators in epoch %d, so others may vote on another chain: "+
-			"wait, or make sure that the validators are stopped and confirm with --without-chain-check", voters, v.committees.Active, v.epoch)
+		return fmt.Errorf("the chain has the votes of only %d of %d validators in epoch %d, so others may vote on another chain: %s",
+			voters, v.committees.Active, v.epoch, advice)
 	}
 	return nil
 }
