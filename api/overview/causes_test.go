@@ -38,20 +38,25 @@ type scene struct {
 	own []item
 }
 
+func importFreeKey(state *fsmtest.State, i byte) []byte {
+	pubkey := bytes.Repeat([]byte{i + 1}, 48)
+	key := &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: []byte{0, 0, 0, 1, 1}}
+	state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{key}}))
+	state.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: pubkey, Status: "active_ongoing", Index: uint64(i)}},
+	}))
+	state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
+		Pubkey: pubkey, Fence: state.View().Key(pubkey).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+	}))
+	return pubkey
+}
+
 func newScene() *scene {
 	state := fsmtest.New("c")
 	state.RaiseFeatureLevel()
 	state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("k")}))
 	for i, name := range []string{"files", "leased"} {
-		pubkey := bytes.Repeat([]byte{byte(i + 1)}, 48)
-		key := &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: []byte{0, 0, 0, 1, 1}}
-		state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{key}}))
-		state.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
-			Validators: []*fsmpb.Validator{{Pubkey: pubkey, Status: "active_ongoing", Index: uint64(i)}},
-		}))
-		state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: pubkey, Fence: state.View().Key(pubkey).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
-		}))
+		importFreeKey(state, byte(i))
 		pod := &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}
 		state.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: pod, Keys: 1}))
 	}
