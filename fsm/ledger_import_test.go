@@ -76,12 +76,12 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 func (l *ledger) returns(pubkey string, level uint32) bool {
 	deposit := l.deposits[pubkey]
 	paid := deposit != nil && deposit.state == fsmpb.DepositState_DEPOSIT_STATE_FINAL
-	if level < ExportLevel || deposit != nil && !paid {
+	if level < ExportLevel || (deposit != nil && !paid) {
 		return false
 	}
 	switch l.retired[pubkey] {
 	case RetiredOperator:
-		return l.imports[pubkey] != nil || paid && level >= GateLevel
+		return l.imports[pubkey] != nil || (paid && level >= GateLevel)
 	case RetiredForeign:
 		return true
 	}

@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [chaos, fuzz, model]
+        job: [chaos, fuzz, model, properties]
     # The chaos test needs root on Debian, and creates namespaces and loop devices.
     container:
       image: buildpack-deps:bookworm
@@ -61,3 +61,4 @@ jobs:
           path: |
             /tmp/keysteward-chaos-*
             **/testdata/fuzz
+            **/testdata/rapid
