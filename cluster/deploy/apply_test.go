@@ -283,6 +283,7 @@ func (a *api) testInitSecrets(t *testing.T) {
 	require.NotContains(t, out, "NOTE")
 	require.Equal(t, first, a.secrets(t), "nothing changes")
 	a.testRenewal(t, objects, args)
+	a.testNewClusterDomain(t, args)
 
 	_, err = a.admin.CoreV1().Secrets(namespace).Update(t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Name: "keysteward-kek"}, Data: map[string][]byte{"kek": []byte("other")},

@@ -3,11 +3,14 @@
 package deploy
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -39,8 +42,9 @@ func (a *api) testScaling(t *testing.T) {
 		{"replicas=7,founders=3", "", 7},
 		{"replicas=3,founders=3", "First set replicas to 5", 7},
 		{"replicas=1,founders=3", "First set replicas to 5", 7},
-		{"replicas=7,founders=7", "founders 7: founders and clusterDomain cannot change", 7},
-		{"replicas=7,founders=3,clusterDomain=other.local", "clusterDomain cannot change", 7},
+		{"replicas=7,founders=7", "founders 7: founders cannot change", 7},
+		{"replicas=7,founders=5,clusterDomain=other.local", "founders 5: founders cannot change", 7},
+		{"replicas=7,founders=3,clusterDomain=other.local", "", 7}, // No pod is ready.
 		{"replicas=7,founders=3,extraArgs={--heartbeat-timeout=2s}", "", 7},
 		{"replicas=5,founders=3", "", 5},
 		{"replicas=3,founders=3", "", 3},
@@ -77,4 +81,27 @@ func (a *api) testScaling(t *testing.T) {
 	out, err = helm("upgrade", "replicas=5,founders=3", "--force-conflicts")
 	require.NoError(t, err, out)
 	require.Equal(t, 5, replicas())
+
+	ready := []byte(`{"status":{"replicas":5,"readyReplicas":1}}`)
+	sets := a.admin.AppsV1().StatefulSets("more")
+	_, err = sets.Patch(t.Context(), name, types.MergePatchType, ready, metav1.PatchOptions{}, "status")
+	require.NoError(t, err)
+	out, err = helm("upgrade", "replicas=5,founders=3,clusterDomain=other.local")
+	require.Error(t, err)
+	require.Contains(t, out, "clusterDomain cannot change while a pod is ready")
+}
+
+// testNewClusterDomain runs the Job's program, with its permissions, for pods that have other names.
+func (a *api) testNewClusterDomain(t *testing.T, initArgs []string) {
+	t.Helper()
+	args := slices.Clone(initArgs)
+	for i := range args {
+		args[i] = strings.ReplaceAll(args[i], "cluster.local", "corp.internal")
+	}
+	out, err := run(t, nil, programs.Path(t, "keysteward"), args...)
+	require.NoError(t, err, out)
+	require.Contains(t, out, "renewed keysteward-raft-tls")
+	out, err = run(t, nil, programs.Path(t, "keysteward"), args...)
+	require.NoError(t, err, out)
+	require.NotContains(t, out, "is not valid for")
 }

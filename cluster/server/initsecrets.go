@@ -26,10 +26,10 @@ const initSecretsHelp = `Create the missing Secrets of a cluster in Kubernetes: 
 (PREFIX-api-ca, PREFIX-raft-ca), and the certificate of a first admin (--admin, in
 PREFIX-admin).
 
-Existing Secrets are never changed, so this command can be repeated. A deleted
-certificate is created again by the same CA. A deleted key-encryption key is not
-created again, since a new one could not decrypt anything. Secrets in --given must
-exist.
+This command can be repeated. It changes an existing Secret only to add a missing
+name of --hosts to a certificate that it has created. A deleted certificate is
+created again by the same CA. A deleted key-encryption key is not created again,
+since a new one could not decrypt anything. Secrets in --given must exist.
 
 The Helm chart and the kustomize base run this command as a Job.`
 
@@ -45,7 +45,10 @@ The Helm chart and the kustomize base run this command as a CronJob.`
 
 func newInitSecretsCommand() *cobra.Command {
 	cmd := newSecretsCommand(func(ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer) error {
-		return secrets.Ensure(ctx, client, p, now, out)
+		if err := secrets.Ensure(ctx, client, p, now, out); err != nil {
+			return err
+		}
+		return secrets.AddNodeHosts(ctx, client, p, now, out)
 	})
 	cmd.Use = "init-secrets --kubernetes in-cluster|FILE"
 	cmd.Short = "Create the missing Secrets of a cluster in Kubernetes"

@@ -27,7 +27,7 @@ replicas: 3
 # Number of founding members, ordinals 0 to founders-1. Never change it after installation: it says which pods
 # may bootstrap a cluster, not how many run. helm upgrade rejects a change.
 founders: 3
-# Domain of Services in this Kubernetes cluster.
+# Domain of Services in this Kubernetes cluster. helm upgrade accepts a change only while no pod is ready.
 clusterDomain: cluster.local
 
 # Proof that a pod can no longer sign with its keys.

@@ -213,6 +213,8 @@ metadata:
     app.kubernetes.io/version: "dev"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: keysteward-renew}
 subjects:
+  # The Job adds the nodes' names to their certificates after a change of clusterDomain.
+  - {kind: ServiceAccount, name: keysteward-init, namespace: keysteward}
   - {kind: ServiceAccount, name: keysteward-renew, namespace: keysteward}
 ---
 # Names of the pods, ready or not: founders need them before the cluster exists.

@@ -102,7 +102,13 @@ lookup, which returns nothing in `helm template` and other renderers.
 {{- range $container := $set.spec.template.spec.containers -}}
 {{- range $arg := $container.args -}}
 {{- if and (eq $container.name "keysteward") (hasPrefix "--peers=" $arg) (ne $arg $peers) -}}
-{{- fail (printf "founders %d: founders and clusterDomain cannot change after installation (to scale, set replicas). Installed: %s" (int $.Values.founders) $arg) -}}
+{{- if ne (len (splitList "," $arg)) (int $.Values.founders) -}}
+{{- fail (printf "founders %d: founders cannot change after installation (to scale, set replicas). Installed: %s" (int $.Values.founders) $arg) -}}
+{{- end -}}
+{{- /* A ready pod shows that the installed domain works. Without one, a change is safe: a member that has data never bootstraps. */ -}}
+{{- if dig "status" "readyReplicas" 0 $set -}}
+{{- fail (printf "clusterDomain %s: clusterDomain cannot change while a pod is ready, because the members reach each other under the installed one. Keep that value, or see \"No pod starts\" in docs/start/kubernetes.md. Installed: %s" $.Values.clusterDomain $arg) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -43,6 +43,8 @@ metadata:
   labels: {{- include "keysteward.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
+  # The Job adds the nodes' names to their certificates after a change of clusterDomain.
+  - {kind: ServiceAccount, name: {{ $prefix }}-init, namespace: {{ .Release.Namespace }}}
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
 {{- $shortest := minf (include "keysteward.seconds" .Values.initJob.lifetime) (include "keysteward.seconds" .Values.initJob.adminLifetime) }}
