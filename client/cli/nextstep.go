@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 	value := func(flag string) string { return kit.FlagText(cmd, flag) }
 	if client.IsType(err, client.TypeBeaconUnavailable) {
 		return "check the beacon node of the servers' --beacon-api: see keysteward status"
+	}
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusRequestEntityTooLarge && p.Type == "about:blank" {
+		return "raise the gateway's limit on the size of requests, or give a node's own address as --server"
 	}
 	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(value, err) == "" {
 		return "add an address of the leader to --server, or correct its --advertise-api; " +
