@@ -43,9 +43,13 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	}
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
 	present := c.slot(now)
+	next := present/length + 1
+	if now.Before(c.GenesisTime) {
+		next = 0 // A restore at this time covers no later epoch.
+	}
 	// The second condition allows for clock skew. It matters on chains with very short epochs, where the tolerated skew can be
 	// longer than an epoch.
-	if slot/length > present/length+1 && slot > c.slot(now.Add(clockTolerance+time.Second)) {
+	if slot/length > next && slot > c.slot(now.Add(clockTolerance+time.Second)) {
 		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)
 	}
