@@ -51,6 +51,11 @@ var failingSeeds = map[string]int{
 	"tokens stay revoked":         218,
 	"unexplained nonces stop":     200,
 	"unpaid orders wait":          1909,
+
+	"advice covers only its pool":     58,
+	"epoch 0 has watermarks":          251,
+	"files keep the highest source":   9,
+	"the highest source carries over": 49,
 }
 
 func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {

@@ -11,7 +11,7 @@ func (w *world) postponeGenesis() { w.genesis = w.slot + 10*testSlotsPerEpoch }
 
 // approachGenesis lets time pass until a slot around genesis.
 func (w *world) approachGenesis() {
-	slot := w.genesis - 5 + w.random.Uint64N(7)
+	slot := w.genesis - min(w.genesis, 5) + w.random.Uint64N(7)
 	w.pass(slot - min(slot, w.slot))
 }
 
@@ -42,6 +42,7 @@ var (
 	genesisOpenings = []string{
 		"import-new lead",
 		"import-new lead confirm-stopped chain-check wait remote",
+		"import-new import-new lead confirm-stopped chain-check wait move remote",
 		"import-new lead confirm-stopped chain-check wait ask-a",
 		"remote grow-pool lead mine lead",
 		"ask-a lead mine lead ask-a",
@@ -52,6 +53,7 @@ var (
 		"duties confirm-stopped chain-check wait remote duties", "duties elsewhere duties resume",
 		"duties release export duties", "duties restore-last confirm duties",
 		"duties total-loss confirm duties", "duties total-loss confirm slot slot slot slot duties",
+		"duties total-loss confirm half-wait slot slot duties",
 	}
 )
 
@@ -60,8 +62,9 @@ func genesisIncident(seed uint64) []step {
 	h := newStory(seed, 6)
 	h.add("before-genesis beacon")
 	h.add(genesisOpenings...)
-	h.add("backup", "backup", "backup duties total-loss confirm")
-	h.add("near-genesis")
+	h.add("backup", "backup backup", "backup backup", "backup duties total-loss confirm")
+	h.add("near-genesis", "near-genesis duties slot duties slot duties")
+	h.add("", "", "duties total-loss confirm duties")
 	for range 3 {
 		h.add(aroundGenesis...)
 	}

@@ -155,7 +155,7 @@ func (w *world) duties() {
 		return // The signer tolerates one slot before genesis.
 	}
 	present := uint64(max(0, now))
-	furthest := (present/testSlotsPerEpoch+2)*testSlotsPerEpoch - 1
+	furthest := uint64(now+2*testSlotsPerEpoch)/testSlotsPerEpoch*testSlotsPerEpoch - 1
 	w.signRemotely(w.pod("s"), present, w.clock(), "shared signature")
 	w.signRemotely(w.pod(pick(w, []string{"r", "r", "a"})), present, pick(w, []uint64{w.clock(), furthest}), "remote signature")
 }
