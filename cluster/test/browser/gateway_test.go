@@ -67,7 +67,7 @@ func (in *installation) updateEndpoints() {
 	}
 	require.NoError(t, err)
 	// Traefik takes the pods in turn.
-	probe := fmt.Sprintf("curl --fail --fail-early -sS --cacert %q '%s/readyz#[1-6]'", in.company.caFile, in.company.url)
+	probe := fmt.Sprintf("curl --fail --fail-early -sS -o /dev/null --cacert %q '%s/readyz#[1-6]'", in.company.caFile, in.company.url)
 	require.Eventually(t, func() bool {
 		_, err := in.start(probe)()
 		return err == nil

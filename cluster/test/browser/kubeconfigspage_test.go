@@ -31,8 +31,8 @@ const (
 	// addressOnPage is the only part of the page's commands that the test replaces.
 	addressOnPage = "https://keys.example.org"
 	madeUpSecret  = "only-for-this-test"
-	ninasCloud    = `{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: own},
-  spec: {namespace: own, clusters: [acme/eu], users: [nina], identities: {nina: {email: dev-nina@example.org}}, clusterRoles: [view]}}`
+	otherCloud    = `{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: %s},
+  spec: {namespace: %[1]s, clusters: [acme/eu], users: [ci], clusterRoles: [view]}}`
 )
 
 // TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed, with its values. Helm, the
@@ -53,15 +53,18 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	nina.fails(nina.start(getPods+" --namespace keysteward"), "Forbidden")
 	nina.open("/")
 	nina.sees("Your clouds", "shop/web")
+	in.run("keysteward tokens create browser --role admin --out admin.token")
+	admin := newLaptop(t, in.company)
+	admin.signIn(strings.TrimSpace(readFile(t, in.operator.home, "admin.token")))
+	admin.open("/ui/clouds")
+	admin.sees("shop/web")
 
 	leader := regexp.MustCompile(`keysteward-\d`).FindString(in.run("keysteward cluster status -o json | jq -r .leader"))
 	in.machine.kill(leader)
 	in.updateEndpoints()
 	in.firstKubectl("dev-omar")
 	nina.succeeds(nina.start(getPods))
-	writeFile(t, in.operator.home, "own.yaml", ninasCloud)
-	in.run("keysteward apply -f own.yaml")
-	nina.sees("shop/own") // The page was not loaded again.
+	in.requireLive(admin, "after-kill")
 	in.machine.restart(leader)
 	in.updateEndpoints()
 
@@ -72,9 +75,16 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 		require.Contains(c, out, ".ksbackup")
 	}, Patience, time.Second)
 	in.firstKubectl("dev-paula")
-	in.run("keysteward tokens create proxies --role admin --out admin.token")
+	in.requireLive(admin, "after-upgrade")
 	in.requireStreamsPass(in.company.url)
 	in.requireStreamsPass("https://" + in.nginx.String())
+}
+
+// requireLive checks that an open list of clouds shows a new one by itself.
+func (in *installation) requireLive(l *laptop, name string) {
+	writeFile(in.t, in.operator.home, "other.yaml", fmt.Sprintf(otherCloud, name))
+	in.run("keysteward apply -f other.yaml")
+	l.sees("shop/" + name)
 }
 
 // requireStreamsPass checks that a proxy holds back no events, and lets a large file reach a member.
@@ -82,7 +92,7 @@ func (in *installation) requireStreamsPass(address string) {
 	curl := fmt.Sprintf(`curl -sS --cacert %q --oauth2-bearer "$(cat admin.token)" `, in.company.caFile)
 	// The stream never ends, so curl fails, at the latest when it cannot write the next heartbeat.
 	require.EventuallyWithT(in.t, func(c *assert.CollectT) {
-		out, _ := in.start(curl + "--no-buffer --max-time 10 " + address + "/v1/events | head -n 1")()
+		out, _ := in.start(curl + "--no-buffer --max-time 10 " + address + "/v1/events | sed '/^event: /q'")()
 		require.Contains(c, out, "event: ")
 	}, Patience, time.Second)
 	// A member judges a backup only after its last byte.
