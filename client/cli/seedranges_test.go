@@ -33,12 +33,17 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 	want := []string{keyOfSeed(64).Pubkey, keyOfSeed(65).Pubkey, keyOfSeed(66).Pubkey}
 	for _, list := range []string{
 		"seed:64-66", "seed:64 SEED:65-66", "seed:64-65,seed:64-66,seed:65-66", `["seed:64-65", "index:1066"]`,
+		"seed:64 seed:65 index:1066",
 	} {
 		retired, got := retire("", list)
 		require.Equal(t, want, retired, got.err)
 		retired, got = retire(list, "-")
 		require.Equal(t, want, retired, got.err)
 	}
+	retired, got := retire("", "seed:64-65", "1066")
+	require.Equal(t, want, retired, got.err)
+	retired, got = retire("1064\nseed:65-66\n", "-")
+	require.Equal(t, want, retired, got.err)
 	for _, saved := range texttest.Forms(t, "# team b\n- seed:64-65\n- seed:66\n") {
 		retired, got := retire("", "--keys-file", writeFile(t, saved))
 		require.Equal(t, want, retired, got.err)
@@ -52,7 +57,7 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 		"seed: 64":           "write seed:64 or seed:64-127",
 		"seed:64-":           "write seed:64 or seed:64-127",
 		"seed:64,100":        "can be one validator index or several",
-		"7 seed:64":          "has indexes of the seed and bare numbers",
+		"7 seed:64":          "has public keys and numbers",
 	} {
 		retired, got := retire(list, "-")
 		require.Contains(t, got.err, says, list)

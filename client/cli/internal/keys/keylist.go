@@ -51,6 +51,9 @@ var (
 
 var errNearRange = errors.New("this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
 
+var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
+	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
+
 // keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower case. Errors show its position
 // but not its text, because the text could be a secret that was pasted by mistake.
 type keyName struct {
@@ -76,7 +79,8 @@ type keyList struct {
 	use   keyUse
 	names []keyName
 	kinds map[string]nameKind
-	has   kindSet
+	// last is the latest word, also of an earlier line or argument.
+	last string
 }
 
 func newKeyList(use keyUse) *keyList { return &keyList{use: use, kinds: make(map[string]nameKind)} }
@@ -107,11 +111,6 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 	}
 	if len(list.names) == 0 && len(args)+len(files) > 0 {
 		return nil, kit.Usagef("the list of keys is empty")
-	}
-	// This covers the whole list, because the shell turns the lines of $(cat FILE) into arguments.
-	if list.has[seedName] && list.has[numberName] {
-		return nil, kit.Usagef("the list has indexes of the seed and bare numbers: write a range as seed:64-127, without spaces, " +
-			"another index of the seed as seed:127, and a validator index as index:127")
 	}
 	return list.names, nil
 }
@@ -201,7 +200,10 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 type kindSet [nameKinds]bool
 
 func (s kindSet) mixesKeysAndNumbers() bool {
-	return s[publicKeyName] && (s[numberName] || s[indexName])
+	if s[publicKeyName] {
+		return s[numberName] || s[indexName]
+	}
+	return s[seedName] && s[numberName]
 }
 
 // nameError is about a text with names. Its position is added later, because formatting one for every line would take longer
@@ -277,6 +279,11 @@ func checkGroupedNumbers(text string) error {
 
 // add checks a word in lower case, and adds it unless the list has it.
 func (l *keyList) add(word string) (nameKind, error) {
+	mayBeginRange := strings.HasPrefix(l.last, seedPrefix) && !strings.Contains(l.last, "-")
+	if mayBeginRange && validatorIndex.MatchString(word) && !strings.HasPrefix(word, "index:") {
+		return numberName, errNumberAfterSeedIndex
+	}
+	l.last = word
 	if kind, has := l.kinds[word]; has {
 		return kind, nil
 	}
@@ -288,7 +295,6 @@ func (l *keyList) add(word string) (nameKind, error) {
 		return kind, fmt.Errorf("the list names more than %d keys: divide it", maxKeyNames)
 	}
 	l.kinds[word] = kind
-	l.has[kind] = true
 	l.names = append(l.names, keyName{text: word, kind: kind})
 	return kind, nil
 }
