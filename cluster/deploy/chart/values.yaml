@@ -186,7 +186,7 @@ extraSeal: []
 withoutKek: false
 
 # Job that creates missing Secrets: CAs, certificates, the key-encryption key, and the certificate of a first admin
-# (NAME-admin). It never changes existing ones. Uninstalling keeps them.
+# (NAME-admin). It changes an existing one only after a change of clusterDomain. Uninstalling keeps them.
 initJob:
   enabled: true
   # Name of the first admin. Empty: none. With secrets.apiTls, create this certificate with your own CA.
