@@ -143,7 +143,9 @@ func TestNotesAdviseWhatTheValuesNeed(t *testing.T) {
 	t.Parallel()
 	company := notes(t, "-f", companyValues)
 	require.NotRegexp(t, "seed|mnemonic|deposit|WARNING", company)
-	for _, advice := range []string{"clouds clusters register", "--sso --server https://keys.example.org\n", "describe httproute", "No backups"} {
+	for _, advice := range []string{
+		"clouds clusters register", "--sso --server https://keys.example.org\n", "describe httproute", "No backups",
+	} {
 		require.Contains(t, company, advice)
 	}
 	validators := notes(t, "-f", "start/keysteward.yaml")
