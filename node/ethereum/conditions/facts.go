@@ -136,6 +136,9 @@ func (f Facts) listState(has report) {
 		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
 		has(retirementOf(k), RetiredReason(k))
+		if k.GetRetiredReason() == fsm.RetiredOperator && k.GetAdopted() != nil && !fsm.IsOfferedIndex(k) {
+			has(retiredAdopted, "")
+		}
 	}
 	if k.GetImported() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		has(imported, "")

@@ -36,6 +36,10 @@ var sentences = [conditionCount]sentence{
 		code: "retired", text: "the key is retired ({})",
 		adviceFor: map[Operation]string{TopUp: noMoreStake, Target: noMoreStake},
 	},
+	retiredAdopted: {
+		code: "retired-adopted", text: "the key is adopted and retired",
+		advice: "another team that shares the mnemonic may run its validator, so make sure that it is yours",
+	},
 	ending: {
 		code: "exiting", text: "the validator already exits, or has exited ({})",
 		adviceFor: map[Operation]string{TopUp: "a top-up would earn nothing"},

@@ -46,6 +46,7 @@ const (
 	exported condition = iota
 	foreign
 	retired
+	retiredAdopted
 	ending
 	slashed
 	inactive
@@ -89,6 +90,7 @@ var table = [conditionCount][operationCount]Decision{
 	exported:             {warn, warn, deny, warn, warn, warn, deny, warn, pass, pass, pass},
 	foreign:              {warn, warn, deny, warn, warn, warn, deny, deny, pass, pass, pass},
 	retired:              {pass, pass, deny, pass, pass, pass, deny, deny, pass, pass, pass},
+	retiredAdopted:       {warn, warn, pass, warn, warn, warn, pass, pass, pass, pass, pass},
 	ending:               {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
 	slashed:              {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
 	inactive:             {deny, deny, pass, deny, deny, deny, deny, pass, pass, pass, warn},

@@ -59,3 +59,17 @@ func TestExportNamesAQuarantine(t *testing.T) {
 	key := Recorded(fsm.New().View(), &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RESTING})
 	require.Regexp(t, "quarantined.*refused unless", strings.Join(Warnings(Export, key), " "))
 }
+
+// A range of the seed with a wrong end names the validators of another team.
+func TestExitWarnsOfAnAdoptedKeyThatIsRetired(t *testing.T) {
+	t.Parallel()
+	view := fsm.New().View()
+	key := &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RETIRED, RetiredReason: fsm.RetiredOperator}
+	require.Empty(t, Check(Exit, Recorded(view, key)))
+
+	key.Adopted = &fsmpb.Stake{}
+	found := Check(Exit, Recorded(view, key))
+	require.Len(t, found, 1)
+	require.Equal(t, Warn, found[0].Decision)
+	require.Contains(t, found[0].Text, "adopted and retired")
+}
