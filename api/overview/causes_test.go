@@ -138,6 +138,8 @@ type causeCase struct {
 	arrange func(*scene)
 	says    string
 	cells   cells
+	// delay is how long the cause can precede its own item.
+	delay time.Duration
 }
 
 var (
@@ -217,8 +219,10 @@ var causeCases = map[string]causeCase{
 			nodes := []beacon.NodeGenesis{{Host: "b:5052", Time: 2}}
 			s.report(Report{OtherGenesis: &beacon.OtherGenesis{Expected: 1, Nodes: nodes, All: true, Stops: true}})
 			s.own = s.resetItems()
+			s.own[0].since = s.began()
 		},
-		says: "another genesis time",
+		says:  "another genesis time",
+		delay: 30 * time.Second,
 		cells: signerCells(stoodIn, cells{
 			attention.DepositsWaiting: wholeCluster, attention.DutiesUnknown: wholeCluster, attention.ChainWithoutBlocks: wholeCluster,
 		}),
@@ -308,8 +312,11 @@ func (tc causeCase) check(t *testing.T, kind *attention.Kind, p probe) {
 		tc.arrange(s)
 	}
 	raised := item{kind: kind, object: p.object, reason: p.reason}
+	if tc.delay > 0 {
+		raised.since = s.began().Add(-tc.delay)
+	}
 	if p.earlier {
-		raised.since = s.began().Add(-time.Second)
+		raised.since = s.began().Add(-tc.delay - time.Second)
 	}
 	listed := s.list(raised, access.Caller{})
 	if p.want == stoodIn || p.want == notRaised {

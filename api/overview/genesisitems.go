@@ -44,6 +44,9 @@ func findStandstill(f *facts) explainer {
 	}
 }
 
+// resetDelay is how long a reset can have effects before the members have reported it.
+const resetDelay = 30 * time.Second
+
 // findReset finds a reset that has stopped the leader.
 func findReset(f *facts) explainer {
 	own := f.firstItem(attention.NetworkReset)
@@ -53,7 +56,7 @@ func findReset(f *facts) explainer {
 	}
 	return f.exceptKeystores(explanation{
 		sentence: "The leader's beacon nodes have another genesis time, so the cluster signs and pays nothing.",
-		began:    own.since, standIn: own,
+		began:    own.since.Add(-resetDelay), standIn: own,
 	})
 }
 

@@ -56,7 +56,7 @@ func TestCredentialsGoOnlyToTheirService(t *testing.T) {
 	var requests []*http.Request
 	err := call(t, serviceAt(t, withCredentials), func(w http.ResponseWriter, r *http.Request) {
 		requests = append(requests, r)
-		http.Redirect(w, r, "http://other.example"+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		http.Redirect(w, r, "http://other.example"+r.URL.RequestURI(), http.StatusTemporaryRedirect) //nolint:gosec // under test
 	})
 	require.ErrorContains(t, err, "redirects to http://other.example,")
 	require.NotContains(t, err.Error(), "QQQQ")
