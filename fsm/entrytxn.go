@@ -237,7 +237,7 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
 		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(), Offers: m.GetOffers(), Network: m.GetNetwork(),
 		LastUnnamedGeneration: m.GetLastUnnamedGeneration(), LiftedSuspensions: m.GetLiftedSuspensions(),
-		HighestJustified: m.GetHighestJustified(),
+		HighestJustified: m.GetHighestJustified(), FormerJustified: m.GetFormerJustified(),
 	}
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		// Counters that a later version has added must be kept.

@@ -113,5 +113,6 @@ func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmp
 func (w keyTxn) markHistoryUnknown(pubkey []byte) {
 	h := copyHistory(w.signing().signingHistory(pubkey))
 	h.Unknown = true
+	w.signing().noteOutsideSigner(h)
 	mustInsert(w.txn, tableSigningHistory, h)
 }

@@ -103,7 +103,9 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	}
 	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
 	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
-		w.meta.HighestJustified = 0 // It counts the epochs of another genesis.
+		// These count the epochs of another genesis.
+		w.meta.HighestJustified = 0
+		w.signing().forgetFormerJustified()
 	}
 	if !proto.Equal(was, n) {
 		w.meta.Network = n

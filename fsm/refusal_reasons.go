@@ -177,7 +177,6 @@ var (
 	refuseKubeconfigMissing          = reason0(Invalid, "kubeconfig-missing", "", "a Kubernetes cluster needs its sealed kubeconfig")
 	refuseKubeconfigWithoutReference = reason0(Invalid, "kubeconfig-without-reference", "", "a kubeconfig of no cluster reference")
 	refuseKubernetesMissing          = reason0(Invalid, "kubernetes-missing", "", "which Kubernetes showed it?")
-	refuseKeystoresDisproved         = reason3(WrongState, "keystores-disproved", "key source justified", "")
 	refuseKeystoresHeadEarly         = reason2(WrongState, "keystores-head-early", "epoch head", "")
 	refuseLeaseInvalid               = reason1(Invalid, "lease-invalid", "ms", "a lease of %d ms")
 	refuseMemberIncomplete           = reason0(Invalid, "member-incomplete", "", "a member needs a node ID and a Raft address")

@@ -44,6 +44,7 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	w.recordRestore(c, old)
 	w.signing().rewindHistories(old)
 	w.meta.HighestJustified = max(w.meta.GetHighestJustified(), old.meta.GetHighestJustified())
+	w.meta.FormerJustified = max(w.meta.GetFormerJustified(), old.meta.GetFormerJustified())
 	w.keepPools(old, sameCluster)
 	if sameCluster && w.follows(restoresKeepSafeguards) {
 		w.keepKeystoreBans(old)

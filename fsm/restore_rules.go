@@ -31,7 +31,7 @@ var restoreRules = map[string]restoreRule{
 			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
 		fromDiscarded: "feature_level mark",
 		merged: "fence next_index next_key generation restore offers next_remote_pod running_hash applied_index applied_term " +
-			"highest_justified",
+			"highest_justified former_justified",
 		madeSafe: "key_counts deposit_counts next_audit first_audit audit_anchor",
 		dropped:  "session session_node seed_search staging",
 	}},

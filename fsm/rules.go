@@ -177,3 +177,6 @@ const (
 	// If a restore keeps the backup's pause of a target, it adds the reasons of the discarded one.
 	mergedPausesKeepReasons rule = GenesisLevel
 )
+
+// A history says whether its key has had a signer outside the cluster.
+const outsideSignersAreNoted rule = SplitLevel

@@ -135,6 +135,7 @@ func (w signingTxn) rewindHistories(old *entryTxn) {
 	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)
 		h.Unknown = true
+		h.OutsideBound = nil
 		mustInsert(w.txn, tableSigningHistory, h)
 	}
 	for h := range lowerBound[*fsmpb.SigningHistory](old.txn, tableSigningHistory, nil) {

@@ -27,6 +27,7 @@ func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 		if proto.Equal(old, next) {
 			continue
 		}
+		w.noteOutsideSigner(next)
 		next.Pubkey = w.key(h.GetPubkey()).GetPubkey()
 		mustInsert(w.txn, tableSigningHistory, next)
 		changed = append(changed, h.GetPubkey())

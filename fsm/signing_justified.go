@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -17,6 +19,11 @@ import (
 //
 // Only an operator lowers the record: by her confirmation, or by setting another genesis. The
 // remote signer does not need it, because it knows what it has signed, and assumes the rest.
+//
+// Her confirmation for keystores is about pods. A signer outside the cluster may have followed the
+// other chain all the same, and its key can arrive at any time. So the cluster keeps the former
+// record for every key that may have had such a signer, until a confirmation names that key. The
+// next such signer ends that confirmation ([signingTxn.noteOutsideSigner]).
 
 // HighestJustified returns the highest epoch that a beacon node has called justified. It is 0 below
 // [SplitLevel].
@@ -27,9 +34,59 @@ func (v *View) HighestJustified() uint64 { return v.Meta().GetHighestJustified()
 func (v *View) KeystoreSource(pubkeys [][]byte, justified uint64) uint64 {
 	source := max(justified, v.HighestJustified())
 	for _, pubkey := range pubkeys {
-		source = max(source, LowestSource(v.SigningHistory(pubkey)))
+		source = max(source, LowestSource(v.SigningHistory(pubkey)), v.OutsideSource(pubkey))
 	}
 	return source
+}
+
+// EverJustified is like [View.HighestJustified], but no confirmation lowers it.
+func (v *View) EverJustified() uint64 {
+	return max(v.HighestJustified(), v.Meta().GetFormerJustified())
+}
+
+// OutsideSource returns the part of the former record that still holds for a key, because a signer
+// outside the cluster may have voted with it.
+func (v *View) OutsideSource(pubkey []byte) uint64 {
+	former := v.Meta().GetFormerJustified()
+	if former == 0 {
+		return 0
+	}
+	h := v.SigningHistory(pubkey)
+	if bound := h.GetOutsideBound(); bound != nil {
+		return min(former, bound.GetJustifiedEpoch())
+	}
+	// A restore loses what the cluster knew about the key's signers.
+	k := v.Key(pubkey)
+	restored := k.GetRestored() || k.GetIndex() < v.Meta().GetRestore().GetNextIndex()
+	if IsImportedOrAdopted(k) || restored || h.GetWasOutside() {
+		return former
+	}
+	return 0
+}
+
+// noteOutsideSigner changes a copy of a history, because the key has had a signer outside the
+// cluster that no confirmation covers.
+func (w signingTxn) noteOutsideSigner(h *fsmpb.SigningHistory) {
+	h.WasOutside = w.follows(outsideSignersAreNoted)
+	h.OutsideBound = nil
+}
+
+// boundOutside returns the history with a confirmation for the key's signers outside the cluster,
+// or nil if the key needs none. A pod may hold the keystore, because they stopped before it got it.
+func (w signingTxn) boundOutside(
+	k *fsmpb.Key, h *fsmpb.SigningHistory, bound *fsmpb.SourceBound, now ChainTime,
+) (*fsmpb.SigningHistory, *Refusal) {
+	stopped := w.othersHaveStopped(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
+	if !stopped || w.view().OutsideSource(k.GetPubkey()) <= bound.GetJustifiedEpoch() {
+		return nil, nil
+	}
+	watermark := w.afterOthers(&fsmpb.SigningHistory{Pubkey: k.GetPubkey()}, now)
+	if epoch := watermark.GetAttestation().GetTarget(); bound.GetHeadEpoch() < epoch {
+		return nil, refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
+	}
+	next := proto.CloneOf(h)
+	next.OutsideBound = bound
+	return next, nil
 }
 
 // RaisesJustified reports whether the command would change the record.
@@ -49,13 +106,15 @@ func (w signingTxn) observeJustified(c *fsmpb.ObserveJustified) Result {
 }
 
 // confirmKeystores lowers the record, because an operator has confirmed that all pods with
-// keystores followed the chain of the servers' beacon nodes.
+// keystores followed the chain of the servers' beacon nodes. A key whose history has a higher
+// source is no obstacle, because that history bounds its file.
 func (w signingTxn) confirmKeystores(c *fsmpb.ConfirmChain) Result {
 	was, refusal := w.planKeystoreConfirmation(c)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	if was.HighestJustified > c.GetJustifiedEpoch() {
+		w.meta.FormerJustified = max(w.meta.GetFormerJustified(), was.HighestJustified)
 		w.meta.HighestJustified = c.GetJustifiedEpoch()
 		detail := fmt.Sprintf("justified epoch %d at slot %d; before: epoch %d",
 			c.GetJustifiedEpoch(), c.GetHeadSlot(), was.HighestJustified)
@@ -73,13 +132,6 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 	if was.HighestJustified <= justified {
 		return was, nil
 	}
-	// The record serves every key, so any of them can show that signers followed another chain.
-	for k := range w.view().Keys(nil) {
-		signed := w.signingHistory(k.GetPubkey()).GetAttestation().GetSource()
-		if signed > justified && k.GetRetiredReason() == "" {
-			return was, refuseKeystoresDisproved(k.GetPubkey(), signed, justified)
-		}
-	}
 	// The pods may still vote, so their watermark is the present.
 	head := c.GetHeadSlot() / c.GetSlotsPerEpoch()
 	present := c.GetPresentSlot() / c.GetSlotsPerEpoch()
@@ -87,4 +139,14 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 		return was, refuseKeystoresHeadEarly(present, head)
 	}
 	return was, nil
+}
+
+// forgetFormerJustified deletes the former record, and the confirmations that limit it.
+func (w signingTxn) forgetFormerJustified() {
+	w.meta.FormerJustified = 0
+	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+		if h.GetOutsideBound() != nil {
+			w.dropSourceBound(h.GetPubkey())
+		}
+	}
 }

@@ -111,22 +111,23 @@ func TestOnlyAnotherGenesisClearsTheHighestJustifiedEpoch(t *testing.T) {
 			r.ok(&fsmpb.SetNetwork{Network: test.was})
 		}
 		r.ok(justifiedAt(20))
+		r.ok(keystoresAt(5, 30))
+		r.ok(justifiedAt(20))
 		r.ok(&fsmpb.SetNetwork{Network: test.set})
 		require.Equal(t, test.want, r.View().HighestJustified(), name)
+		require.Equal(t, test.want, r.View().EverJustified(), name)
 	}
 }
 
-func TestConfirmationForKeystoresNeedsAPresentHeadAndNoDisproof(t *testing.T) {
+func TestConfirmationForKeystoresNeedsAPresentHead(t *testing.T) {
 	t.Parallel()
 	imported := &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 12, Target: 13}}
 	r, key := movedIn(t, FeatureLevel, 0, imported)
 	require.NotNil(t, attestAt(r, key, 25*32, 12))
 	r.ok(justifiedAt(20))
-	for _, c := range []*fsmpb.ConfirmChain{keystoresAt(12, 29), keystoresAt(11, 30)} {
-		_, foreseen := r.View().ForeseeConfirmation(c, r.wall)
-		require.NotNil(t, foreseen)
-		r.refused(WrongState, c)
-	}
+	_, foreseen := r.View().ForeseeConfirmation(keystoresAt(12, 29), r.wall)
+	require.NotNil(t, foreseen)
+	r.refused(WrongState, keystoresAt(12, 29))
 	r.refused(Invalid, &fsmpb.ConfirmChain{Keystores: true})
 	r.ok(keystoresAt(21, 30))
 	require.EqualValues(t, 20, r.View().HighestJustified())
@@ -161,4 +162,81 @@ func TestConfirmationIsRefusedBelowItsLevelAlsoInADryRun(t *testing.T) {
 		r.refused(FeatureRefused, c)
 		r.refused(FeatureRefused, justifiedAt(20))
 	}
+}
+
+func TestKeyWithAHigherSourceBlocksOnlyItsOwnFile(t *testing.T) {
+	t.Parallel()
+	r, key := movedIn(t, FeatureLevel, 20*32, nil)
+	require.Nil(t, attestAt(r, key, 30*32, 25))
+	r.ok(justifiedAt(20))
+	r.ok(keystoresAt(5, 30))
+	require.EqualValues(t, 25, r.View().KeystoreSource([][]byte{key}, 5))
+	require.EqualValues(t, 5, r.View().KeystoreSource(nil, 5))
+}
+
+// importedKeystore gives a pod an imported key whose former signer stopped in epoch 28. The record
+// was then lowered from epoch 20 to 5. It returns the confirmation for that key.
+func importedKeystore(t *testing.T) (*replica, *fsmpb.ConfirmChain) {
+	t.Helper()
+	r := newReplicaOf(t, "c", FeatureLevel)
+	r.ok(&fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(1)}})
+	key := pubkey(1 << 40)
+	r.ok(importOf(key))
+	r.ok(&fsmpb.ConfirmStopped{Pubkey: key, Fence: r.View().Key(key).GetFence(), Proof: proof()})
+	r.passSlots(2 * 32)
+	r.ok(&fsmpb.Allocate{Pod: testPod("p", "1"), Keys: 1})
+	r.ok(justifiedAt(20))
+	r.ok(keystoresAt(5, 30))
+	c := keystoresAt(5, 30)
+	c.Keystores = false
+	c.Pubkeys = [][]byte{key}
+	c.SlotMs = slotMS
+	return r, c
+}
+
+func TestImportedKeyKeepsTheFormerRecordUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	r, c := importedKeystore(t)
+	require.EqualValues(t, 20, r.View().KeystoreSource(c.GetPubkeys(), 5))
+	require.EqualValues(t, 21, r.View().KeystoreSource(c.GetPubkeys(), 21))
+	lagging := proto.CloneOf(c)
+	lagging.HeadSlot = 27 * 32
+	r.refused(WrongState, lagging)
+
+	require.Equal(t, ChainConfirmed{Lowered: 1, HighestJustified: 20}, r.ok(c))
+	require.EqualValues(t, 5, r.View().KeystoreSource(c.GetPubkeys(), 5))
+	r.ok(keystoresAt(3, 30))
+	require.EqualValues(t, 5, r.View().KeystoreSource(c.GetPubkeys(), 3), "another chain again")
+}
+
+func TestConfirmationForOutsideSignersEnds(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*replica, []byte){
+		"restore": func(r *replica, _ []byte) { r.restoreBackup("a", snapshot(t, r.View()), 1000) },
+		"imported history": func(r *replica, key []byte) {
+			h := &fsmpb.SigningHistory{Pubkey: key, Block: &fsmpb.SignedBlock{Slot: 1}}
+			r.ok(&fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{h}})
+		},
+		"another genesis": func(r *replica, _ []byte) {
+			other := &fsmpb.Network{ChainId: 1, GenesisValidatorsRoot: hash32(2)}
+			r.ok(&fsmpb.SetNetwork{Network: other})
+			r.ok(justifiedAt(20))
+			r.ok(keystoresAt(5, 30))
+		},
+	} {
+		r, c := importedKeystore(t)
+		r.ok(c)
+		change(r, c.GetPubkeys()[0])
+		require.EqualValues(t, 20, r.View().KeystoreSource(c.GetPubkeys(), 5), name)
+	}
+}
+
+func TestRestoreKeepsTheFormerRecord(t *testing.T) {
+	t.Parallel()
+	r, key := movedIn(t, FeatureLevel, 0, nil)
+	backup := snapshot(t, r.View())
+	r.ok(justifiedAt(20))
+	r.ok(keystoresAt(5, 30))
+	r.restoreBackup("a", backup, 1000)
+	require.EqualValues(t, 20, r.View().OutsideSource(key))
 }

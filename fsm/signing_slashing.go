@@ -135,5 +135,7 @@ func copyHistory(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 		Block:         h.GetBlock(),
 		Attestation:   h.GetAttestation(),
 		AssumedSource: h.GetAssumedSource(),
+		WasOutside:    h.GetWasOutside(),
+		OutsideBound:  h.GetOutsideBound(),
 	}
 }

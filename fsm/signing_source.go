@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -86,7 +88,8 @@ type ChainConfirmed struct {
 	Unaffected int
 	// LeftOut counts the keys that another party may still use, and those that are not in use.
 	LeftOut int
-	// HighestJustified is the value of [View.HighestJustified] before the command.
+	// HighestJustified is the value of [View.EverJustified]. For keystores, it is that of
+	// [View.HighestJustified] before the command.
 	HighestJustified uint64
 }
 
@@ -134,7 +137,7 @@ func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.Si
 	}
 	length := c.GetSlotsPerEpoch()
 	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
-	counts.HighestJustified = w.meta.GetHighestJustified()
+	counts.HighestJustified = w.view().EverJustified()
 	keys, refusal := w.keysToConfirm(c)
 	if refusal != nil {
 		return nil, counts, refusal
@@ -147,22 +150,37 @@ func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.Si
 		if signed := h.GetAttestation().GetSource(); signed > bound.GetJustifiedEpoch() {
 			return nil, counts, refuseChainDisproved(k.GetPubkey(), signed, bound.GetJustifiedEpoch())
 		}
-		if !w.othersHaveStopped(k) {
-			counts.LeftOut++
-			continue
-		}
-		next := w.nextWatermark(k, now)
-		switch epoch := next.GetAttestation().GetTarget(); {
-		case next.GetAssumedSource() <= bound.GetJustifiedEpoch():
-			counts.Unaffected++
-		case bound.GetHeadEpoch() < epoch:
-			early = refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
-		default:
+		next, tooEarly := w.boundKey(k, bound, now)
+		switch {
+		case tooEarly != nil:
+			early = tooEarly
+		case next != nil:
 			counts.Lowered++
-			bounded = append(bounded, boundSource(h, bound))
+			bounded = append(bounded, next)
+		case w.othersHaveStopped(k):
+			counts.Unaffected++
+		default:
+			counts.LeftOut++
 		}
 	}
 	return bounded, counts, early
+}
+
+// boundKey returns the key's history after a confirmation, or nil if it stays as it is.
+func (w signingTxn) boundKey(
+	k *fsmpb.Key, bound *fsmpb.SourceBound, now ChainTime,
+) (*fsmpb.SigningHistory, *Refusal) {
+	h := w.signingHistory(k.GetPubkey())
+	watermark := w.nextWatermark(k, now)
+	if !w.othersHaveStopped(k) || watermark.GetAssumedSource() <= bound.GetJustifiedEpoch() {
+		return w.boundOutside(k, h, bound, now)
+	}
+	if epoch := watermark.GetAttestation().GetTarget(); bound.GetHeadEpoch() < epoch {
+		return nil, refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
+	}
+	lowered := boundSource(h, bound)
+	both, refusal := w.boundOutside(k, lowered, bound, now)
+	return cmp.Or(both, lowered), refusal
 }
 
 func checkConfirmedClock(c *fsmpb.ConfirmChain) *Refusal {
@@ -232,8 +250,10 @@ func boundSource(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.Signi
 
 // dropSourceBound deletes a confirmation, because the key has or has had a signer that it does not cover.
 func (w signingTxn) dropSourceBound(pubkey []byte) {
-	if h := w.signingHistory(pubkey); h.GetSourceBound() != nil {
-		mustInsert(w.txn, tableSigningHistory, copyHistory(h))
+	if h := w.signingHistory(pubkey); h.GetSourceBound() != nil || h.GetOutsideBound() != nil {
+		h = copyHistory(h)
+		h.OutsideBound = nil
+		mustInsert(w.txn, tableSigningHistory, h)
 	}
 }
 

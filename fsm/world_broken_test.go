@@ -65,13 +65,17 @@ var brokenRules = map[string]brokenRule{
 
 	"a source is assumed":         {"signing_slashing.go", "case a.GetSource() < h.GetAssumedSource():", "case false:"},
 	"exports keep the assumption": {"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext"},
-	"a lagging head is refused":   {"signing_source.go", "case bound.GetHeadEpoch() < epoch:", "case false:"},
+	"a lagging head is refused":   {"signing_source.go", "bound.GetHeadEpoch() < epoch {", "false {"},
 	"a change ends the bound":     {"signing_slashing.go", "AssumedSource: h", "SourceBound: h.GetSourceBound(), AssumedSource: h"},
 
 	"files keep the highest source":   {"signing_justified.go", "max(justified, v.HighestJustified())", "justified"},
 	"the highest source carries over": {"restore_rewind.go", "old.meta.GetHighestJustified()", "0"},
 	"advice covers only its pool":     {"signing_source.go", "PoolID(k) == pool.GetId()", "pool != nil || true"},
 	"epoch 0 has watermarks":          {"signing.go", "if last < 0 &&", "if now.Slot < now.SlotsPerEpoch &&"},
+
+	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
+	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},
+	"a new outsider counts":     {"signing_justified.go", "h.OutsideBound = nil", ""},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

@@ -15,6 +15,7 @@ const (
 	stalledKeystoreVote = "vote of a restarted pod on a stalled chain"
 	keystoresConfirmed  = "confirmation for keystores"
 	poolConfirmed       = "advised confirmation for a pool"
+	outsiderConfirmed   = "confirmation for the former signer of a keystore"
 )
 
 // beaconNode is that of the servers.
@@ -23,6 +24,8 @@ type beaconNode struct {
 	configured bool
 	// strays is set while the node follows the other chain, which justifies every epoch.
 	strays bool
+	// keystoreStrayed is set once a pod has voted on that chain with a keystore.
+	keystoreStrayed bool
 }
 
 func (w *world) shownJustified() uint64 {
@@ -105,9 +108,23 @@ func (w *world) followAdvice() {
 	c := w.chainToConfirm()
 	c.Keystores = true
 	advised := w.view().HighestJustified() > c.GetJustifiedEpoch()
-	if advised && w.haveFollowedChain(func(*fsmpb.Key) bool { return true }) && w.accepts(c) {
+	if advised && !w.beacon.keystoreStrayed && w.accepts(c) {
 		w.forbid(w.view().HighestJustified() > c.GetJustifiedEpoch(), stuck, "pods cannot restart")
 		w.reached[keystoresConfirmed] = true
+	}
+}
+
+// confirmOutsiders confirms the chain for each key that keeps the former record, if that is true.
+func (w *world) confirmOutsiders() {
+	c := w.chainToConfirm()
+	for _, k := range w.keys(w.hasFollowedChain) {
+		key := k.GetPubkey()
+		c.Pubkeys = [][]byte{key}
+		waits := w.view().OutsideSource(key) > c.GetJustifiedEpoch()
+		if waits && k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && w.accepts(c) {
+			w.forbid(w.view().OutsideSource(key) > c.GetJustifiedEpoch(), stuck, "%.4x waits", key)
+			w.reached[outsiderConfirmed] = true
+		}
 	}
 }
 
@@ -169,6 +186,27 @@ func splitIncident(seed uint64) []step {
 	h.add(afterSplit...)
 	h.add(afterSplit...)
 	h.add("wait advice restart-a wait duties")
+	return h.steps
+}
+
+// outsiderIncident returns a history in which only signers outside the cluster follow the servers'
+// beacon node to another chain. Their keys go to a pod before or after the confirmation.
+func outsiderIncident(seed uint64) []step {
+	const arrive = "confirm-stopped chain-check wait"
+	const vote = " wrong-node wait stray-outside repair-split "
+	h := newStory(seed, 6)
+	h.add("beacon stall wait wait")
+	h.add(
+		"import-new lead"+vote+arrive+" advice",
+		"import-new lead"+vote+arrive+" ask-a advice",
+		"wrong-node wait repair-split advice import-new lead "+arrive,
+		"remote lead mine lead release export"+vote+"advice import "+arrive,
+		"remote lead mine lead elsewhere"+vote+"advice resume chain-check release wait",
+		"import-new lead "+arrive+" remote wrong-node wait repair-split advice confirm-outsiders "+
+			"elsewhere"+vote+"advice resume chain-check release wait",
+	)
+	h.add("election", "ask-a wait confirm-outsiders", "backup restore-last confirm wait")
+	h.add("restart-a wait duties confirm-outsiders restart-a wait duties")
 	return h.steps
 }
 

@@ -44,7 +44,9 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	reached := playIncidents(t)
 	t.Log("histories with each event after a restore:", reached)
 	require.NotZero(t, reached[stalledVote], "a cluster that ignores confirmations would pass")
-	for _, event := range []string{stalledKeystoreVote, keystoresConfirmed, poolConfirmed, firstSlotVote} {
+	for _, event := range []string{
+		stalledKeystoreVote, keystoresConfirmed, poolConfirmed, outsiderConfirmed, firstSlotVote,
+	} {
 		require.NotZero(t, reached[event], "no history has this event: %s", event)
 	}
 	for _, event := range []string{
@@ -107,6 +109,8 @@ func incidents(seed uint64) [][]step {
 		return append(list, advisedIncident(seed))
 	case 3:
 		return append(list, genesisIncident(seed))
+	case 5:
+		return append(list, outsiderIncident(seed))
 	}
 	return list
 }
@@ -348,6 +352,8 @@ var actions = map[string]func(*world){
 	"advice":         (*world).followAdvice,
 	"before-genesis": (*world).postponeGenesis,
 	"near-genesis":   (*world).approachGenesis,
+
+	"confirm-outsiders": (*world).confirmOutsiders,
 
 	"backup":                  (*world).backup,
 	"restore-last":            func(w *world) { w.restore(w.latestBackup(0)) },

@@ -182,6 +182,9 @@ func (w *world) signWithCopy(c *secretCopy, slot uint64) {
 		if c.watermarked && isFirstVote && w.beacon.configured && a.GetSource()+4 < a.GetTarget() {
 			w.reached[stalledKeystoreVote] = true
 		}
+		if c.party != outsider && a.GetSource() > w.justifiedIn(a.GetTarget()) {
+			w.beacon.keystoreStrayed = true
+		}
 		c.history = next
 		w.publish(c.key, r)
 	}

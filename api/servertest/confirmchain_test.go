@@ -178,7 +178,11 @@ func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
 			item := w.itemOf("source-not-justified", pool)
 			require.Contains(w, item.Text, "1 key of pool "+pool+" cannot attest")
 			require.Equal(w, "keysteward keys history confirm-chain --pool "+pool, item.Command)
+			require.NotContains(w, item.Text, "against confirming")
 		}
+		w.runWithRecord(1)
+		evidence := fmt.Sprintf("epoch %d justified, which speaks against", w.node.View().HighestJustified())
+		require.Contains(w, w.itemOf("source-not-justified", "main").Text, evidence)
 		ofTeam := w.overview(w.limited(access.RoleViewer, []string{"team"}, nil)).Attention.Items
 		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool { return it.Code != "source-not-justified" })
 		require.Len(w, ofTeam, 1)

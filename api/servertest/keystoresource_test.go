@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -104,6 +105,24 @@ func TestHigherJustifiedEpochWarnsAgainstRestartsOfPodsWithKeystores(t *testing.
 		require.Equal(w, "keysteward keys history confirm-chain --keystores", item.Command)
 		require.Contains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"team"}, nil))), code)
 		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), code)
+
+		justified := w.chain.FinalizedEpoch + 1
+		c := &fsmpb.ConfirmChain{
+			Keystores: true, JustifiedEpoch: justified, HeadSlot: 1 << 20, SlotsPerEpoch: simSlots,
+		}
+		w.node.Must(fsmpb.NewCommand(c))
+		w.run(1)
+		items := w.overview().Attention.Items
+		at := slices.Index(codesOf(w.overview()), code)
+		require.NotEqual(w, -1, at, "the key is imported")
+		require.Equal(w, "keysteward keys history confirm-chain --pool default", items[at].Command)
+		c = &fsmpb.ConfirmChain{
+			Pool: "default", JustifiedEpoch: justified, HeadSlot: 1 << 20, SlotsPerEpoch: simSlots,
+			SlotMs: 12_000,
+		}
+		w.node.Must(fsmpb.NewCommand(c))
+		w.run(1)
+		require.NotContains(w, codesOf(w.overview()), code, "its former signer is confirmed")
 
 		w.finalizes = true
 		w.runWithRecord(2)

@@ -112,7 +112,11 @@ func (s *Service) addSourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.A
 		return // The controller for exits logs and measures failures of the beacon node.
 	}
 	w.SourceEpoch = new(httpserver.Int(view.KeystoreSource(a.GetKeys(), justified)))
-	if highest := view.HighestJustified(); highest > justified {
+	highest := view.HighestJustified()
+	for _, pubkey := range a.GetKeys() {
+		highest = max(highest, view.OutsideSource(pubkey))
+	}
+	if highest > justified {
 		w.JustifiedEpoch = httpserver.Int(justified)
 		w.HighestJustifiedEpoch = httpserver.Int(highest)
 	}

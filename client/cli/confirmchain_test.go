@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -63,7 +62,10 @@ func TestConfirmChainNamesAHigherJustifiedEpochBeforeItAsks(t *testing.T) {
 			return false
 		}
 		var body wire.ChainConfirmation
-		assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
+		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return true
+		}
 		answer := wire.ConfirmedChain{JustifiedEpoch: 6, HighestJustifiedEpoch: highest.Load()}
 		if !body.Keystores {
 			answer.Lowered = 1

@@ -8575,6 +8575,9 @@ type Meta struct {
 	// The highest epoch that a beacon node of that network has called justified. A pod with keystores
 	// may have voted with it as its source.
 	HighestJustified uint64 `protobuf:"varint,23,opt,name=highest_justified,json=highestJustified,proto3" json:"highest_justified,omitempty"`
+	// The highest value that a confirmation for keystores has taken from highest_justified. A signer
+	// outside the cluster may have voted with it as its source.
+	FormerJustified uint64 `protobuf:"varint,24,opt,name=former_justified,json=formerJustified,proto3" json:"former_justified,omitempty"`
 	// The data keys and their use.
 	Seal *SealState `protobuf:"bytes,30,opt,name=seal,proto3" json:"seal,omitempty"`
 	// The hash of the audit record before the oldest kept one. It is empty if there was no such
@@ -8779,6 +8782,13 @@ func (x *Meta) GetNetwork() *Network {
 func (x *Meta) GetHighestJustified() uint64 {
 	if x != nil {
 		return x.HighestJustified
+	}
+	return 0
+}
+
+func (x *Meta) GetFormerJustified() uint64 {
+	if x != nil {
+		return x.FormerJustified
 	}
 	return 0
 }
@@ -12153,7 +12163,12 @@ type SigningHistory struct {
 	// fsm/signing_source.go has the rules.
 	AssumedSource uint64 `protobuf:"varint,5,opt,name=assumed_source,json=assumedSource,proto3" json:"assumed_source,omitempty"`
 	// Limits the source that the next watermark assumes. Only an unknown history has it.
-	SourceBound   *SourceBound `protobuf:"bytes,6,opt,name=source_bound,json=sourceBound,proto3" json:"source_bound,omitempty"`
+	SourceBound *SourceBound `protobuf:"bytes,6,opt,name=source_bound,json=sourceBound,proto3" json:"source_bound,omitempty"`
+	// The key may have had a signer outside the cluster, whatever its origin.
+	WasOutside bool `protobuf:"varint,7,opt,name=was_outside,json=wasOutside,proto3" json:"was_outside,omitempty"`
+	// An operator's confirmation for the signers outside the cluster. It limits what
+	// Meta.former_justified means for this key.
+	OutsideBound  *SourceBound `protobuf:"bytes,8,opt,name=outside_bound,json=outsideBound,proto3" json:"outside_bound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12226,6 +12241,20 @@ func (x *SigningHistory) GetAssumedSource() uint64 {
 func (x *SigningHistory) GetSourceBound() *SourceBound {
 	if x != nil {
 		return x.SourceBound
+	}
+	return nil
+}
+
+func (x *SigningHistory) GetWasOutside() bool {
+	if x != nil {
+		return x.WasOutside
+	}
+	return false
+}
+
+func (x *SigningHistory) GetOutsideBound() *SourceBound {
+	if x != nil {
+		return x.OutsideBound
 	}
 	return nil
 }
@@ -18327,7 +18356,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
 	"\aTrailer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x04R\arecords\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xb8\v\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xe3\v\n" +
 	"\x04Meta\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -18356,7 +18385,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vfinal_block\x18\x15 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\n" +
 	"finalBlock\x124\n" +
 	"\anetwork\x18\x16 \x01(\v2\x1a.keysteward.fsm.v1.NetworkR\anetwork\x12+\n" +
-	"\x11highest_justified\x18\x17 \x01(\x04R\x10highestJustified\x120\n" +
+	"\x11highest_justified\x18\x17 \x01(\x04R\x10highestJustified\x12)\n" +
+	"\x10former_justified\x18\x18 \x01(\x04R\x0fformerJustified\x120\n" +
 	"\x04seal\x18\x1e \x01(\v2\x1c.keysteward.fsm.v1.SealStateR\x04seal\x12!\n" +
 	"\faudit_anchor\x18( \x01(\fR\vauditAnchor\x12\x1d\n" +
 	"\n" +
@@ -18698,14 +18728,17 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bnode_uid\x18\x0e \x01(\tR\anodeUid\x12\x16\n" +
 	"\x06remote\x18\x0f \x01(\bR\x06remote\x12\x12\n" +
 	"\x04pool\x18\x10 \x01(\rR\x04pool\x12*\n" +
-	"\x11withheld_until_ms\x18\x11 \x01(\x04R\x0fwithheldUntilMs\"\xb6\x02\n" +
+	"\x11withheld_until_ms\x18\x11 \x01(\x04R\x0fwithheldUntilMs\"\xa8\x03\n" +
 	"\x0eSigningHistory\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x124\n" +
 	"\x05block\x18\x03 \x01(\v2\x1e.keysteward.fsm.v1.SignedBlockR\x05block\x12F\n" +
 	"\vattestation\x18\x04 \x01(\v2$.keysteward.fsm.v1.SignedAttestationR\vattestation\x12+\n" +
 	"\x0eassumed_source\x18\x05 \x01(\x04B\x04\x80\xb5\x18\vR\rassumedSource\x12G\n" +
-	"\fsource_bound\x18\x06 \x01(\v2\x1e.keysteward.fsm.v1.SourceBoundB\x04\x80\xb5\x18\vR\vsourceBound\"a\n" +
+	"\fsource_bound\x18\x06 \x01(\v2\x1e.keysteward.fsm.v1.SourceBoundB\x04\x80\xb5\x18\vR\vsourceBound\x12%\n" +
+	"\vwas_outside\x18\a \x01(\bB\x04\x80\xb5\x18\fR\n" +
+	"wasOutside\x12I\n" +
+	"\routside_bound\x18\b \x01(\v2\x1e.keysteward.fsm.v1.SourceBoundB\x04\x80\xb5\x18\fR\foutsideBound\"a\n" +
 	"\vSourceBound\x12-\n" +
 	"\x0fjustified_epoch\x18\x01 \x01(\x04B\x04\x80\xb5\x18\vR\x0ejustifiedEpoch\x12#\n" +
 	"\n" +
@@ -19774,102 +19807,103 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	143, // 194: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
 	144, // 195: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
 	142, // 196: keysteward.fsm.v1.SigningHistory.source_bound:type_name -> keysteward.fsm.v1.SourceBound
-	136, // 197: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	5,   // 198: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	148, // 199: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	149, // 200: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	152, // 201: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	151, // 202: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	154, // 203: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	49,  // 204: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	158, // 205: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	20,  // 206: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	148, // 207: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	6,   // 208: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	157, // 209: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	21,  // 210: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	158, // 211: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	157, // 212: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	148, // 213: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	20,  // 214: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	20,  // 215: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	6,   // 216: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	164, // 217: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	165, // 218: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	167, // 219: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	170, // 220: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	184, // 221: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	185, // 222: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	186, // 223: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	187, // 224: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	180, // 225: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	188, // 226: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	189, // 227: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	190, // 228: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	162, // 229: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 230: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	166, // 231: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	162, // 232: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	168, // 233: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 234: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	204, // 235: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	168, // 236: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	7,   // 237: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	162, // 238: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	205, // 239: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	181, // 240: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	206, // 241: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	207, // 242: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	208, // 243: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	175, // 244: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	8,   // 245: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	172, // 246: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	182, // 247: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	183, // 248: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	171, // 249: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	185, // 250: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	186, // 251: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	173, // 252: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	209, // 253: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	174, // 254: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	181, // 255: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	210, // 256: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	211, // 257: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	212, // 258: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	176, // 259: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	213, // 260: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	182, // 261: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	162, // 262: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 263: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 264: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	214, // 265: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	162, // 266: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 267: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 268: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	162, // 269: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	9,   // 270: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	163, // 271: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	163, // 272: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	22,  // 273: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	195, // 274: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	182, // 275: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	197, // 276: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	197, // 277: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	199, // 278: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	23,  // 279: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	7,   // 280: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	176, // 281: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	215, // 282: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	215, // 283: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
-	215, // 284: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
-	216, // 285: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	0,   // 286: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
-	1,   // 287: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
-	288, // [288:288] is the sub-list for method output_type
-	288, // [288:288] is the sub-list for method input_type
-	286, // [286:288] is the sub-list for extension type_name
-	282, // [282:286] is the sub-list for extension extendee
-	0,   // [0:282] is the sub-list for field type_name
+	142, // 197: keysteward.fsm.v1.SigningHistory.outside_bound:type_name -> keysteward.fsm.v1.SourceBound
+	136, // 198: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	5,   // 199: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	148, // 200: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	149, // 201: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	152, // 202: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	151, // 203: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	154, // 204: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	49,  // 205: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	158, // 206: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	20,  // 207: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	148, // 208: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	6,   // 209: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	157, // 210: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	21,  // 211: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	158, // 212: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	157, // 213: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	148, // 214: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	20,  // 215: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	20,  // 216: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	6,   // 217: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	164, // 218: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	165, // 219: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	167, // 220: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	170, // 221: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	184, // 222: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	185, // 223: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	186, // 224: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	187, // 225: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	180, // 226: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	188, // 227: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	189, // 228: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	190, // 229: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	162, // 230: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 231: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	166, // 232: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	162, // 233: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	168, // 234: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 235: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	204, // 236: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	168, // 237: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	7,   // 238: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	162, // 239: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	205, // 240: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	181, // 241: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	206, // 242: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	207, // 243: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	208, // 244: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	175, // 245: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	8,   // 246: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	172, // 247: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	182, // 248: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	183, // 249: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	171, // 250: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	185, // 251: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	186, // 252: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	173, // 253: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	209, // 254: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	174, // 255: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	181, // 256: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	210, // 257: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	211, // 258: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	212, // 259: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	176, // 260: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	213, // 261: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	182, // 262: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	162, // 263: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 264: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 265: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	214, // 266: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	162, // 267: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 268: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 269: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 270: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	9,   // 271: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	163, // 272: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	163, // 273: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	22,  // 274: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	195, // 275: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	182, // 276: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	197, // 277: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	197, // 278: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	199, // 279: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	23,  // 280: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	7,   // 281: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	176, // 282: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	215, // 283: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	215, // 284: keysteward.fsm.v1.side:extendee -> google.protobuf.FieldOptions
+	215, // 285: keysteward.fsm.v1.payment:extendee -> google.protobuf.FieldOptions
+	216, // 286: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	0,   // 287: keysteward.fsm.v1.side:type_name -> keysteward.fsm.v1.Side
+	1,   // 288: keysteward.fsm.v1.payment:type_name -> keysteward.fsm.v1.Payment
+	289, // [289:289] is the sub-list for method output_type
+	289, // [289:289] is the sub-list for method input_type
+	287, // [287:289] is the sub-list for extension type_name
+	283, // [283:287] is the sub-list for extension extendee
+	0,   // [0:283] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }

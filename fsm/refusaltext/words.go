@@ -59,9 +59,6 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"followed this chain: keysteward keys show gives those an assumed source",
 	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, but the beacon nodes' head is in epoch {head}: " +
 		"nothing was confirmed; repeat the command once the chain has a block in epoch {epoch} or later",
-	"keystores-disproved": "nothing was confirmed: key {key} has source epoch {source} in its history, but the beacon " +
-		"nodes' chain has justified only epoch {justified}. So signers have followed another chain, and pods with " +
-		"keystores may have too: wait until the chain justifies again",
 	"keystores-head-early": "pods with keystores may have voted until epoch {epoch}, but the beacon nodes' head is in " +
 		"epoch {head}: nothing was confirmed; repeat the command once the chain has a block in the present epoch",
 	"cloud-action-not-possible":   "cannot {action} {object}, which is {state}: it must be {states}",

@@ -43,6 +43,8 @@ type Pool struct {
 	Histories []*fsmpb.SigningHistory
 	// assumed is the highest of their sources.
 	assumed, justified uint64
+	// recorded is the highest epoch that a beacon node has called justified.
+	recorded uint64
 }
 
 // ByPool returns the pools that have waiting keys, by name. It visits every key with an assumed
@@ -55,7 +57,7 @@ func ByPool(view *fsm.View, chain beacon.Finality) map[string]*Pool {
 		}
 		name := view.PoolOf(view.Key(h.GetPubkey()))
 		if pools[name] == nil {
-			pools[name] = &Pool{Name: name, justified: chain.Justified}
+			pools[name] = &Pool{Name: name, justified: chain.Justified, recorded: view.EverJustified()}
 		}
 		p := pools[name]
 		p.Histories = append(p.Histories, h)
@@ -67,7 +69,12 @@ func ByPool(view *fsm.View, chain beacon.Finality) map[string]*Pool {
 // Text says how many keys wait, and why.
 func (p *Pool) Text() string {
 	keys := format.Plural(len(p.Histories), "key")
-	return keys + " of pool " + p.Name + " cannot attest. " + Cause(p.assumed, p.justified)
+	text := keys + " of pool " + p.Name + " cannot attest. " + Cause(p.assumed, p.justified)
+	if p.recorded > p.justified {
+		text += fmt.Sprintf(" A beacon node of the servers has called epoch %d justified, which speaks "+
+			"against confirming: a signer that followed it has voted on another chain.", p.recorded)
+	}
+	return text
 }
 
 // Advice precedes [Pool.Command].

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/confirm"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -45,7 +46,7 @@ func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
 
 func (r *JustifiedRecorder) follow(ctx context.Context, s Session, c *beaconapi.Client) error {
 	for {
-		if err := r.record(ctx, s, c); err != nil {
+		if err := r.ask(ctx, s, c); err != nil {
 			return err
 		}
 		if sleep.For(ctx, r.clock.Slot) != nil {
@@ -54,21 +55,41 @@ func (r *JustifiedRecorder) follow(ctx context.Context, s Session, c *beaconapi.
 	}
 }
 
-// record proposes the node's answer if it raises the record. It keeps no answer for later, which
-// would undo an operator's confirmation. The controller for exits reports a node that fails.
-func (r *JustifiedRecorder) record(ctx context.Context, s Session, c *beaconapi.Client) error {
-	observed := &fsmpb.ObserveJustified{}
-	cmd := fsmpb.NewCommand(observed)
-	cmd.Caller = &fsmpb.Caller{Name: "justified", Role: "duty"}
-	if isAccepted := s.View().Accepts(cmd) == nil; !isAccepted {
+// ask records the sources of the votes that a pod can get from this node now. The controller for
+// exits reports a node that fails.
+func (r *JustifiedRecorder) ask(ctx context.Context, s Session, c *beaconapi.Client) error {
+	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
 	}
 	// A node that syncs or is optimistic counts too: the pods' nodes may have accepted its chain.
-	justified, _, err := c.Checkpoints(ctx)
-	observed.Epoch = uint64(justified)
-	observed.PresentEpoch = r.clock.EpochAt(time.Now())
-	answered := err == nil || errors.Is(err, beaconapi.ErrOptimistic)
-	counts := answered && s.View().RaisesJustified(observed) && c.CheckNetwork(ctx) == nil
+	answered := func(err error) bool { return err == nil || errors.Is(err, beaconapi.ErrOptimistic) }
+	// The head comes first, so that the checkpoints are at least as new.
+	head, _, headErr := c.Header(ctx, beaconapi.StateHead)
+	if justified, _, err := c.Checkpoints(ctx); answered(err) {
+		if err := r.record(ctx, s, c, uint64(justified)); err != nil {
+			return err
+		}
+	}
+	// Until an epoch has a block, the head's state lacks what the end of the last one has justified.
+	slot := r.clock.SlotAt(time.Now())
+	if !answered(headErr) || head.Slot/r.clock.PerEpoch >= slot/r.clock.PerEpoch {
+		return nil
+	}
+	if vote, err := confirm.ReadVote(ctx, c, slot, r.clock.PerEpoch); err == nil {
+		return r.record(ctx, s, c, vote.Source.Epoch)
+	}
+	return nil
+}
+
+// record proposes the node's answer if it raises the record. It keeps no answer for later, which
+// would undo an operator's confirmation.
+func (r *JustifiedRecorder) record(
+	ctx context.Context, s Session, c *beaconapi.Client, justified uint64,
+) error {
+	observed := &fsmpb.ObserveJustified{Epoch: justified, PresentEpoch: r.clock.EpochAt(time.Now())}
+	cmd := fsmpb.NewCommand(observed)
+	cmd.Caller = &fsmpb.Caller{Name: "justified", Role: "duty"}
+	counts := s.View().RaisesJustified(observed) && c.CheckNetwork(ctx) == nil
 	if !counts {
 		return nil
 	}

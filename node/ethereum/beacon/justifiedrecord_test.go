@@ -32,6 +32,15 @@ func recordJustified(t *testing.T, state *fsmtest.State, change func(*beacontest
 	require.NoError(t, recorder.Run(ctx, state.Session()))
 }
 
+// votesWithHeadAt lets the node's votes have the previous epoch as their source.
+func votesWithHeadAt(slot uint64) func(*beacontest.Node) {
+	return func(n *beacontest.Node) {
+		n.SlotsPerEpoch = 32
+		n.Extend(beacontest.Block{Slot: slot, Root: beacontest.Root{1}})
+		n.Vote = func(uint64) (source, target beacontest.Root) { return source, target }
+	}
+}
+
 func TestHighestJustifiedEpochOfAnyNodeOfTheNetworkIsRecorded(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -46,6 +55,9 @@ func TestHighestJustifiedEpochOfAnyNodeOfTheNetworkIsRecorded(t *testing.T) {
 		"of another chain": {func(n *beacontest.Node) { n.Network.ChainID++ }, 10},
 		"down":             {func(n *beacontest.Node) { n.Down = true }, 10},
 		"hanging":          {func(n *beacontest.Node) { n.Hangs = true }, 10},
+
+		"before the epoch's first block": {votesWithHeadAt(100*32 - 1), 99},
+		"after that block":               {votesWithHeadAt(100 * 32), 50},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -45,7 +45,9 @@ that a pod has as keystores, or whose former signer is not confirmed to be stopp
 
 --keystores confirms the same for all pods that have or had keystores. The file of allocate
 --slashing-protection has the highest epoch that a beacon node has ever called justified as its
-source. This lowers it to the epoch that the chain has justified now.
+source. This lowers it to the epoch that the chain has justified now. Keys that are imported,
+adopted or restored, or that ran elsewhere, keep the higher source. Confirm for their former
+signers afterwards, with public keys or --pool; that also covers keys that pods hold.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward keys history confirm-chain --pool genesis",
@@ -108,7 +110,8 @@ func (f *confirmChainFlags) reportKeystores(cmd *cobra.Command, result wire.Conf
 		f.Done(cmd, fields, "nothing to lower: no epoch above %d is recorded as justified", result.JustifiedEpoch)
 		return nil
 	}
-	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d",
+	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d; "+
+		"keys that are imported, adopted or restored, or that ran elsewhere, also need confirm-chain with public keys or --pool",
 		result.HighestJustifiedEpoch, result.JustifiedEpoch)
 	return nil
 }

@@ -138,7 +138,7 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 			return nil, err
 		}
 		if head >= q.slot || time.Until(q.due) <= 0 {
-			return readVote(ctx, w.client, q.slot, c.clock.PerEpoch)
+			return ReadVote(ctx, w.client, q.slot, c.clock.PerEpoch)
 		}
 		c.change(func() { w.lackedBlockAt = time.Now() })
 		if err := sleep.For(ctx, min(pollInterval, time.Until(q.due))); err != nil {
@@ -161,8 +161,8 @@ func (w *witness) record(slot uint64, vote *Vote, err error) {
 	}
 }
 
-// readVote returns the source and target that the beacon node would attest to in the present slot.
-func readVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (*Vote, error) {
+// ReadVote returns the source and target that the beacon node would attest to in the present slot.
+func ReadVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (*Vote, error) {
 	type checkpoint struct {
 		Epoch *beaconapi.Number  `json:"epoch"`
 		Root  *beaconapi.Bytes32 `json:"root"`

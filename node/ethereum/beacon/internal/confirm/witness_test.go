@@ -30,7 +30,7 @@ func TestRecordedAttestationDataIsRead(t *testing.T) {
 	c, err := beaconapi.NewClient(beaconapi.Config{URL: server.URL, HTTP: server.Client()})
 	require.NoError(t, err)
 
-	v, err := readVote(t.Context(), c, slot, 8)
+	v, err := ReadVote(t.Context(), c, slot, 8)
 	require.NoError(t, err)
 	require.Less(t, v.Source.Epoch, v.Target.Epoch)
 	require.NotEqual(t, v.Source.Root, v.Target.Root)
