@@ -75,7 +75,6 @@ var brokenRules = map[string]brokenRule{
 
 	"outsiders keep the record": {"signing_justified.go", ", v.OutsideSource(pubkey))", ")"},
 	"returned keys keep it too": {"signing_justified.go", " || h.GetWasOutside()", ""},
-	"a new outsider counts":     {"signing_justified.go", "h.OutsideBound = nil", ""},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

@@ -56,6 +56,8 @@ var failingSeeds = map[string]int{
 	"epoch 0 has watermarks":          251,
 	"files keep the highest source":   9,
 	"the highest source carries over": 49,
+	"outsiders keep the record":       5,
+	"returned keys keep it too":       69,
 }
 
 func TestModelFailsWithAnyRuleSwitchedOff(t *testing.T) {
