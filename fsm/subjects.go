@@ -53,6 +53,7 @@ type depositTxn struct{ *entryTxn }
 // signingTxn decides the remote signer's signatures, and has the signing histories and the pauses. It offers:
 //
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and rememberRemote.
+//   - The former record of justified epochs: noteOutsideSigner and forgetFormerJustified.
 //   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause (hasOwnPause, markPausedKey,
 //     markPausedKeys).
 //   - Histories: signingHistory and dropSourceBound.
