@@ -1139,6 +1139,54 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Overview"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/health:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listHealth
+      tags: [cluster]
+      summary: Get the health of pools, pods or a key
+      description: |
+        Without a filter, it lists all pools and pods that the caller can see. Every node answers,
+        also without a leader. Roles: admin, operator, viewer.
+      parameters:
+        - {name: pool, in: query, schema: {type: string}, description: "Only this pool and its pods."}
+        - {name: namespace, in: query, schema: {type: string}, description: "Only the pods of this namespace."}
+        - {name: pod, in: query, schema: {type: string}, description: "Only this pod. It needs `namespace`."}
+        - {name: key, in: query, schema: {type: string}, description: "Only this public key. It excludes the other filters."}
+      responses:
+        "200":
+          description: Pools first, then pods, each by name.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/HealthList"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/epochs:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: getEpochGrid
+      tags: [cluster]
+      summary: Get the duties of the latest epochs
+      description: |
+        A row is a shared pool, a pod with keys of its own, or the key of the filter. A pod of a
+        shared pool gets its pool's row. Every node answers from its own memory, also without a
+        leader. Roles: admin, operator, viewer.
+      parameters:
+        - {name: pool, in: query, schema: {type: string}, description: "Only this pool and its pods."}
+        - {name: namespace, in: query, schema: {type: string}, description: "Only the pods of this namespace."}
+        - {name: pod, in: query, schema: {type: string}, description: "Only this pod. It needs `namespace`."}
+        - {name: key, in: query, schema: {type: string}, description: "Only this public key. It excludes the other filters."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}, description: "The most rows."}
+      responses:
+        "200":
+          description: The grid, with the worst rows first.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EpochGrid"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/events:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -6222,6 +6270,109 @@ components:
     Area:
       type: string
       enum: [keys, deposits, clouds, cluster]
+    HealthState:
+      type: string
+      enum: [working, degraded, failing, paused, waiting, idle, unknown]
+      description: |
+        Expect further values, and show them as `unknown`.
+
+        | state | meaning |
+        | --- | --- |
+        | `working` | its duties are known to be done |
+        | `degraded` | some of its duties are not done, or an item concerns it |
+        | `failing` | its duties are not done, or a critical item concerns it |
+        | `paused` | signing is paused for all its keys |
+        | `waiting` | it has no duties yet, such as before genesis or activation, or while it waits for keys |
+        | `idle` | it is not in use, such as a free, quarantined or retired key |
+        | `unknown` | the cluster cannot see its duties, such as those of keystores without a beacon node |
+    Health:
+      type: object
+      additionalProperties: false
+      required: [state, reason]
+      description: Whether a pool, pod or key works.
+      properties:
+        state: {$ref: "#/components/schemas/HealthState"}
+        since: {type: string, format: date-time, description: "When this state began. Absent if the answering node does not know that."}
+        reason: {type: string, description: "One or two sentences that explain the state, such as who paused it and why."}
+        items: {type: array, items: {$ref: "#/components/schemas/AttentionItem"}, description: "The items that concern it."}
+    ObjectKind:
+      type: string
+      enum: [pool, pod, key]
+    ObjectHealth:
+      type: object
+      additionalProperties: false
+      required: [kind, name, keys, health]
+      properties:
+        kind: {$ref: "#/components/schemas/ObjectKind"}
+        name: {type: string, description: "The name of a pool or pod, or a public key."}
+        namespace: {type: string, description: Of a pod.}
+        pool: {type: string, description: "Of a pod or key. Absent for the pool `default`."}
+        shared: {type: boolean, description: "It is a shared pool, or belongs to one."}
+        keys: {type: integer, description: The number of its keys.}
+        lastSigned: {type: string, format: date-time, description: "The start of the slot or epoch of the latest signature for it. Absent if none is known."}
+        health: {$ref: "#/components/schemas/Health"}
+    HealthList:
+      type: object
+      additionalProperties: false
+      required: [objects]
+      properties:
+        objects: {type: array, items: {$ref: "#/components/schemas/ObjectHealth"}}
+    EpochState:
+      type: string
+      enum: [done, partly, missed, paused, running, unknown]
+      description: |
+        Expect further values, and show them as `unknown`.
+
+        | state | meaning |
+        | --- | --- |
+        | `done` | every key that had to attest did |
+        | `partly` | some did |
+        | `missed` | none did |
+        | `paused` | none did, and they were paused |
+        | `running` | the epoch can still get its votes |
+        | `unknown` | anything else |
+    EpochSource:
+      type: string
+      enum: [signed, chain]
+      description: Whether the numbers count what the cluster has signed, or what has reached the chain.
+    EpochCell:
+      type: object
+      additionalProperties: false
+      required: [state]
+      properties:
+        state: {$ref: "#/components/schemas/EpochState"}
+        source: {$ref: "#/components/schemas/EpochSource"}
+        attested: {type: integer, description: Keys that attested.}
+        expected: {type: integer, description: Keys that are known to have had to attest.}
+        blocks: {type: integer, description: Blocks that were signed or reached the chain.}
+        lostBlocks: {type: integer, description: Blocks that the chain lacks.}
+    EpochRow:
+      type: object
+      additionalProperties: false
+      required: [object, summary, cells]
+      properties:
+        object: {$ref: "#/components/schemas/ObjectHealth"}
+        source: {$ref: "#/components/schemas/EpochSource"}
+        summary: {type: string, description: A sentence that sums up the cells.}
+        cells: {type: array, items: {$ref: "#/components/schemas/EpochCell"}, description: "One for each epoch, the oldest first."}
+    LeaderSpan:
+      type: object
+      additionalProperties: false
+      required: [name, since]
+      properties:
+        name: {type: string, description: "The leader's name. It is empty for a time without one."}
+        since: {type: string, format: date-time}
+    EpochGrid:
+      type: object
+      additionalProperties: false
+      description: "The duties of the latest 64 epochs, or of all since genesis. It has no rows if the caller sees no validators, or the chain's clock is unknown."
+      properties:
+        firstEpoch: {type: integer, format: int64, description: The epoch of the first cell of each row.}
+        start: {type: string, format: date-time, description: The start of that epoch.}
+        epochSeconds: {type: integer, format: int64}
+        leaders: {type: array, items: {$ref: "#/components/schemas/LeaderSpan"}, description: "The known leaders of that time, the oldest first."}
+        rows: {type: array, items: {$ref: "#/components/schemas/EpochRow"}, description: "The worst first. The overview has at most 12."}
+        totalRows: {type: integer, description: "Number of rows, including omitted ones."}
     Attention:
       type: object
       additionalProperties: false
@@ -6258,6 +6409,7 @@ components:
         outage: {type: string, description: "A headline that says why the cluster cannot work, and what has stopped. Absent while it works."}
         attention: {$ref: "#/components/schemas/Attention"}
         notes: {type: array, items: {type: string}, description: "Sentences on settings that can cost fees, and on what is not checked. They raise no alert."}
+        grid: {$ref: "#/components/schemas/EpochGrid"}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}

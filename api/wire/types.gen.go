@@ -254,6 +254,87 @@ func (e DryRunCloudAction) Valid() bool {
 	}
 }
 
+// Defines values for EpochSource.
+const (
+	EpochSourceChain  EpochSource = "chain"
+	EpochSourceSigned EpochSource = "signed"
+)
+
+// Valid indicates whether the value is a known member of the EpochSource enum.
+func (e EpochSource) Valid() bool {
+	switch e {
+	case EpochSourceChain:
+		return true
+	case EpochSourceSigned:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for EpochState.
+const (
+	EpochStateDone    EpochState = "done"
+	EpochStateMissed  EpochState = "missed"
+	EpochStatePartly  EpochState = "partly"
+	EpochStatePaused  EpochState = "paused"
+	EpochStateRunning EpochState = "running"
+	EpochStateUnknown EpochState = "unknown"
+)
+
+// Valid indicates whether the value is a known member of the EpochState enum.
+func (e EpochState) Valid() bool {
+	switch e {
+	case EpochStateDone:
+		return true
+	case EpochStateMissed:
+		return true
+	case EpochStatePartly:
+		return true
+	case EpochStatePaused:
+		return true
+	case EpochStateRunning:
+		return true
+	case EpochStateUnknown:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for HealthState.
+const (
+	HealthStateDegraded HealthState = "degraded"
+	HealthStateFailing  HealthState = "failing"
+	HealthStateIdle     HealthState = "idle"
+	HealthStatePaused   HealthState = "paused"
+	HealthStateUnknown  HealthState = "unknown"
+	HealthStateWaiting  HealthState = "waiting"
+	HealthStateWorking  HealthState = "working"
+)
+
+// Valid indicates whether the value is a known member of the HealthState enum.
+func (e HealthState) Valid() bool {
+	switch e {
+	case HealthStateDegraded:
+		return true
+	case HealthStateFailing:
+		return true
+	case HealthStateIdle:
+		return true
+	case HealthStatePaused:
+		return true
+	case HealthStateUnknown:
+		return true
+	case HealthStateWaiting:
+		return true
+	case HealthStateWorking:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for HistoryResult.
 const (
 	HistoryResultImported HistoryResult = "imported"
@@ -494,6 +575,27 @@ func (e NodeRole) Valid() bool {
 	case NodeRoleNonvoter:
 		return true
 	case NodeRoleVoter:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for ObjectKind.
+const (
+	ObjectKindKey  ObjectKind = "key"
+	ObjectKindPod  ObjectKind = "pod"
+	ObjectKindPool ObjectKind = "pool"
+)
+
+// Valid indicates whether the value is a known member of the ObjectKind enum.
+func (e ObjectKind) Valid() bool {
+	switch e {
+	case ObjectKindKey:
+		return true
+	case ObjectKindPod:
+		return true
+	case ObjectKindPool:
 		return true
 	default:
 		return false
@@ -2715,6 +2817,84 @@ type EjectorRequest struct {
 	ValidatorPubkey string `json:"validatorPubkey"`
 }
 
+// EpochCell defines model for EpochCell.
+type EpochCell struct {
+	// Attested Keys that attested.
+	Attested int `json:"attested,omitempty,omitzero"`
+
+	// Blocks Blocks that were signed or reached the chain.
+	Blocks int `json:"blocks,omitempty,omitzero"`
+
+	// Expected Keys that are known to have had to attest.
+	Expected int `json:"expected,omitempty,omitzero"`
+
+	// LostBlocks Blocks that the chain lacks.
+	LostBlocks int `json:"lostBlocks,omitempty,omitzero"`
+
+	// Source Whether the numbers count what the cluster has signed, or what has reached the chain.
+	Source EpochSource `json:"source,omitempty,omitzero"`
+
+	// State Expect further values, and show them as `unknown`.
+	//
+	// | state | meaning |
+	// | --- | --- |
+	// | `done` | every key that had to attest did |
+	// | `partly` | some did |
+	// | `missed` | none did |
+	// | `paused` | none did, and they were paused |
+	// | `running` | the epoch can still get its votes |
+	// | `unknown` | anything else |
+	State EpochState `json:"state"`
+}
+
+// EpochGrid The duties of the latest 64 epochs, or of all since genesis. It has no rows if the caller sees no validators, or the chain's clock is unknown.
+type EpochGrid struct {
+	EpochSeconds int64 `json:"epochSeconds,omitempty,omitzero"`
+
+	// FirstEpoch The epoch of the first cell of each row.
+	FirstEpoch int64 `json:"firstEpoch,omitempty,omitzero"`
+
+	// Leaders The known leaders of that time, the oldest first.
+	Leaders []LeaderSpan `json:"leaders,omitempty,omitzero"`
+
+	// Rows The worst first. The overview has at most 12.
+	Rows []EpochRow `json:"rows,omitempty,omitzero"`
+
+	// Start The start of that epoch.
+	Start time.Time `json:"start,omitempty,omitzero"`
+
+	// TotalRows Number of rows, including omitted ones.
+	TotalRows int `json:"totalRows,omitempty,omitzero"`
+}
+
+// EpochRow defines model for EpochRow.
+type EpochRow struct {
+	// Cells One for each epoch, the oldest first.
+	Cells  []EpochCell  `json:"cells"`
+	Object ObjectHealth `json:"object"`
+
+	// Source Whether the numbers count what the cluster has signed, or what has reached the chain.
+	Source EpochSource `json:"source,omitempty,omitzero"`
+
+	// Summary A sentence that sums up the cells.
+	Summary string `json:"summary"`
+}
+
+// EpochSource Whether the numbers count what the cluster has signed, or what has reached the chain.
+type EpochSource string
+
+// EpochState Expect further values, and show them as `unknown`.
+//
+// | state | meaning |
+// | --- | --- |
+// | `done` | every key that had to attest did |
+// | `partly` | some did |
+// | `missed` | none did |
+// | `paused` | none did, and they were paused |
+// | `running` | the epoch can still get its votes |
+// | `unknown` | anything else |
+type EpochState string
+
 // Event An audit record, without hash, addresses and credentials.
 type Event struct {
 	Action string    `json:"action"`
@@ -2872,6 +3052,49 @@ type GroupVersionKind struct {
 	Kind    string `json:"Kind"`
 	Version string `json:"Version"`
 }
+
+// Health Whether a pool, pod or key works.
+type Health struct {
+	// Items The items that concern it.
+	Items []AttentionItem `json:"items,omitempty,omitzero"`
+
+	// Reason One or two sentences that explain the state, such as who paused it and why.
+	Reason string `json:"reason"`
+
+	// Since When this state began. Absent if the answering node does not know that.
+	Since time.Time `json:"since,omitempty,omitzero"`
+
+	// State Expect further values, and show them as `unknown`.
+	//
+	// | state | meaning |
+	// | --- | --- |
+	// | `working` | its duties are known to be done |
+	// | `degraded` | some of its duties are not done, or an item concerns it |
+	// | `failing` | its duties are not done, or a critical item concerns it |
+	// | `paused` | signing is paused for all its keys |
+	// | `waiting` | it has no duties yet, such as before genesis or activation, or while it waits for keys |
+	// | `idle` | it is not in use, such as a free, quarantined or retired key |
+	// | `unknown` | the cluster cannot see its duties, such as those of keystores without a beacon node |
+	State HealthState `json:"state"`
+}
+
+// HealthList defines model for HealthList.
+type HealthList struct {
+	Objects []ObjectHealth `json:"objects"`
+}
+
+// HealthState Expect further values, and show them as `unknown`.
+//
+// | state | meaning |
+// | --- | --- |
+// | `working` | its duties are known to be done |
+// | `degraded` | some of its duties are not done, or an item concerns it |
+// | `failing` | its duties are not done, or a critical item concerns it |
+// | `paused` | signing is paused for all its keys |
+// | `waiting` | it has no duties yet, such as before genesis or activation, or while it waits for keys |
+// | `idle` | it is not in use, such as a free, quarantined or retired key |
+// | `unknown` | the cluster cannot see its duties, such as those of keystores without a beacon node |
+type HealthState string
 
 // Heartbeat defines model for Heartbeat.
 type Heartbeat struct {
@@ -3248,6 +3471,13 @@ type KubernetesClusterStatus struct {
 	Version string `json:"version,omitempty,omitzero"`
 }
 
+// LeaderSpan defines model for LeaderSpan.
+type LeaderSpan struct {
+	// Name The leader's name. It is empty for a time without one.
+	Name  string    `json:"name"`
+	Since time.Time `json:"since"`
+}
+
 // Leadership defines model for Leadership.
 type Leadership struct {
 	Name string `json:"name"`
@@ -3563,6 +3793,34 @@ type NonceRange struct {
 	Last  int64 `json:"last"`
 }
 
+// ObjectHealth defines model for ObjectHealth.
+type ObjectHealth struct {
+	// Health Whether a pool, pod or key works.
+	Health Health `json:"health"`
+
+	// Keys The number of its keys.
+	Keys int        `json:"keys"`
+	Kind ObjectKind `json:"kind"`
+
+	// LastSigned The start of the slot or epoch of the latest signature for it. Absent if none is known.
+	LastSigned time.Time `json:"lastSigned,omitempty,omitzero"`
+
+	// Name The name of a pool or pod, or a public key.
+	Name string `json:"name"`
+
+	// Namespace Of a pod.
+	Namespace string `json:"namespace,omitempty,omitzero"`
+
+	// Pool Of a pod or key. Absent for the pool `default`.
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// Shared It is a shared pool, or belongs to one.
+	Shared bool `json:"shared,omitempty,omitzero"`
+}
+
+// ObjectKind defines model for ObjectKind.
+type ObjectKind string
+
 // ObjectMetadata defines model for ObjectMetadata.
 type ObjectMetadata struct {
 	Description string     `json:"description,omitempty,omitzero"`
@@ -3609,8 +3867,11 @@ type Overview struct {
 	Deposits      DepositFigures `json:"deposits"`
 
 	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
-	Duties Duties     `json:"duties,omitempty,omitzero"`
-	Keys   KeyFigures `json:"keys"`
+	Duties Duties `json:"duties,omitempty,omitzero"`
+
+	// Grid The duties of the latest 64 epochs, or of all since genesis. It has no rows if the caller sees no validators, or the chain's clock is unknown.
+	Grid EpochGrid  `json:"grid,omitempty,omitzero"`
+	Keys KeyFigures `json:"keys"`
 
 	// Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
 	Money Money `json:"money,omitempty,omitzero"`
@@ -5350,6 +5611,24 @@ type GetDepositParams struct {
 // GetDepositParamsConsistency defines parameters for GetDeposit.
 type GetDepositParamsConsistency string
 
+// GetEpochGridParams defines parameters for GetEpochGrid.
+type GetEpochGridParams struct {
+	// Pool Only this pool and its pods.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
+	// Namespace Only the pods of this namespace.
+	Namespace string `form:"namespace,omitempty" json:"namespace,omitempty,omitzero"`
+
+	// Pod Only this pod. It needs `namespace`.
+	Pod string `form:"pod,omitempty" json:"pod,omitempty,omitzero"`
+
+	// Key Only this public key. It excludes the other filters.
+	Key string `form:"key,omitempty" json:"key,omitempty,omitzero"`
+
+	// Limit The most rows.
+	Limit int `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
+}
+
 // FollowEventsParams defines parameters for FollowEvents.
 type FollowEventsParams struct {
 	// After Begin after this ID or sequence number; 0 is the oldest kept event. By default only new events are sent.
@@ -5360,6 +5639,21 @@ type FollowEventsParams struct {
 
 	// LastEventID Continue after this ID. It overrides `after`.
 	LastEventID string `json:"Last-Event-ID,omitempty,omitzero"`
+}
+
+// ListHealthParams defines parameters for ListHealth.
+type ListHealthParams struct {
+	// Pool Only this pool and its pods.
+	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
+
+	// Namespace Only the pods of this namespace.
+	Namespace string `form:"namespace,omitempty" json:"namespace,omitempty,omitzero"`
+
+	// Pod Only this pod. It needs `namespace`.
+	Pod string `form:"pod,omitempty" json:"pod,omitempty,omitzero"`
+
+	// Key Only this public key. It excludes the other filters.
+	Key string `form:"key,omitempty" json:"key,omitempty,omitzero"`
 }
 
 // ListKeysParams defines parameters for ListKeys.
