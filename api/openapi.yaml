@@ -1187,6 +1187,29 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/EpochGrid"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/activity:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listEvents
+      tags: [audit]
+      summary: List the newest events
+      description: |
+        It lists the events that `GET /v1/events` sends to the caller. Every node answers, also
+        without a leader. Roles: admin, operator, viewer.
+      parameters:
+        - {name: namespace, in: query, schema: {type: string}, description: "Only the events of pods in this namespace."}
+        - {name: pod, in: query, schema: {type: string}, description: "Only the events of this pod. It needs `namespace`."}
+        - {name: key, in: query, schema: {type: string}, description: "Only the events of this public key. It excludes the other filters."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}, description: "Number of events."}
+      responses:
+        "200":
+          description: The newest events, oldest first.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventList"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/events:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -6753,10 +6776,18 @@ components:
         area: {$ref: "#/components/schemas/Area"}
         action: {type: string}
         title: {type: string, description: "The action in words."}
+        summary: {type: string, description: "What happened, and to what, such as `staking/shared-2 began to attest`. The words can change. Absent before 0.10.0."}
+        note: {type: string, description: "What a reader needs of `detail` besides the summary."}
         object: {type: string}
         detail: {type: string}
         by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
         refused: {type: string, description: "Code of the refusal; absent for a change."}
+    EventList:
+      type: object
+      additionalProperties: false
+      required: [events]
+      properties:
+        events: {type: array, items: {$ref: "#/components/schemas/Event"}}
     KeyEvents:
       type: object
       additionalProperties: false

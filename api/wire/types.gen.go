@@ -2906,7 +2906,10 @@ type Event struct {
 	Detail string `json:"detail,omitempty,omitzero"`
 
 	// ID For Last-Event-ID.
-	ID     string `json:"id"`
+	ID string `json:"id"`
+
+	// Note What a reader needs of `detail` besides the summary.
+	Note   string `json:"note,omitempty,omitzero"`
 	Object string `json:"object"`
 
 	// Refused Code of the refusal; absent for a change.
@@ -2915,8 +2918,16 @@ type Event struct {
 	// Seq Sequence number of the audit record.
 	Seq int64 `json:"seq"`
 
+	// Summary What happened, and to what, such as `staking/shared-2 began to attest`. The words can change. Absent before 0.10.0.
+	Summary string `json:"summary,omitempty,omitzero"`
+
 	// Title The action in words.
 	Title string `json:"title"`
+}
+
+// EventList defines model for EventList.
+type EventList struct {
+	Events []Event `json:"events"`
 }
 
 // ExitBatch defines model for ExitBatch.
@@ -5478,6 +5489,21 @@ type AssignmentsCSVParams struct {
 
 // GetProfileParamsProfile defines parameters for GetProfile.
 type GetProfileParamsProfile string
+
+// ListEventsParams defines parameters for ListEvents.
+type ListEventsParams struct {
+	// Namespace Only the events of pods in this namespace.
+	Namespace string `form:"namespace,omitempty" json:"namespace,omitempty,omitzero"`
+
+	// Pod Only the events of this pod. It needs `namespace`.
+	Pod string `form:"pod,omitempty" json:"pod,omitempty,omitzero"`
+
+	// Key Only the events of this public key. It excludes the other filters.
+	Key string `form:"key,omitempty" json:"key,omitempty,omitzero"`
+
+	// Limit Number of events.
+	Limit int `form:"limit,omitempty" json:"limit,omitempty,omitzero"`
+}
 
 // ListAllocationsParams defines parameters for ListAllocations.
 type ListAllocationsParams struct {
