@@ -36,6 +36,8 @@ type item struct {
 	standIns []*item
 	// reason tells apart the items of one kind, if a cause explains only some of them.
 	reason string
+	// pool is set if the item has no object, and sums up some keys of that pool.
+	pool string
 }
 
 type itemKey struct {
@@ -88,10 +90,7 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 		a.Total++
 		listed[it.kind]++
 		if listed[it.kind] <= maxPerCode {
-			a.Items = append(a.Items, wire.AttentionItem{
-				Code: it.kind.Code(), Severity: it.kind.Severity(), Area: it.kind.Area(), Object: it.object, Since: it.since.UTC(),
-				Title: it.title, Text: it.text, Action: it.action, Command: it.command,
-			})
+			a.Items = append(a.Items, it.wire())
 		}
 	})
 	// Severities are compared as strings: "critical" sorts before "warning".
@@ -99,4 +98,11 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 		return cmp.Or(cmp.Compare(x.Severity, y.Severity), x.Since.Compare(y.Since), cmp.Compare(x.Title, y.Title))
 	})
 	return a
+}
+
+func (it *item) wire() wire.AttentionItem {
+	return wire.AttentionItem{
+		Code: it.kind.Code(), Severity: it.kind.Severity(), Area: it.kind.Area(), Object: it.object, Since: it.since.UTC(),
+		Title: it.title, Text: it.text, Action: it.action, Command: it.command,
+	}
 }

@@ -107,6 +107,7 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 		it := manyElsewhereItem(n, s.chain.Epoch, "--pool", pool)
 		it.title += " in pool " + pool
 		it.concerns = hasPool(pool)
+		it.pool = pool
 		items = append(items, it)
 	}
 	if s.chain.Elsewhere > 0 && len(s.chain.ElsewhereByPool) == 0 { // Earlier Keysteward versions report no counts per pool.
@@ -142,7 +143,7 @@ func contradictedItem(pool string, keys []*fsmpb.Key) item {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}
 	return item{
-		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", concerns: hasPool(pool),
+		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", concerns: hasPool(pool), pool: pool,
 		command: "keysteward keys show " + key,
 		text: fmt.Sprintf("Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
 			key, k.GetProof().GetActiveEpoch(), more),

@@ -65,6 +65,9 @@ type Service struct {
 	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
 	// problem if the replicated state does not say when it began.
 	seen map[itemKey]time.Time
+
+	counted countedResults
+	changes stateChanges
 }
 
 // snapshot is the overview at one time, before it is filtered for a caller. All callers share it, so it is never modified
@@ -87,9 +90,14 @@ type snapshot struct {
 	recipientChanged map[string]time.Time
 	// silent has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
-	silent map[string]bool
-	tokens []access.ExpiringToken
-	items  []item // items lists further attention items, in addition to those from the scan of the state (census.found).
+	silent   map[string]bool
+	tokens   []access.ExpiringToken
+	items    []item // items lists further attention items, in addition to those from the scan of the state (census.found).
+	byObject itemIndex
+	// lastPaused is the result of [notePauses].
+	lastPaused map[string]time.Time
+	// reuse is how long counted results stay valid. It is not positive in a small cluster.
+	reuse time.Duration
 }
 
 // New creates the service and registers the metrics of the attention list. Call it before cfg.Reports runs or serves requests.
@@ -105,7 +113,7 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 					cfg.LearnBackup(r.Backups.Last)
 				}
 			}
-			s.snapshot(0)
+			s.watchHealth(s.snapshot(0))
 		}
 		cfg.Reports.uses = func() access.Uses { return cfg.Gate.Uses(s.node.View(), time.Now()) }
 		if cfg.SignIn != nil {
@@ -124,6 +132,7 @@ func (s *Service) Routes() []httpserver.Route {
 	return []httpserver.Route{
 		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers.WithSessions(), httpserver.LocalState, attention),
 		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers.WithSessions(), httpserver.LocalState, overview),
+		httpserver.NewRoute(http.MethodGet, "/v1/health", readers.WithSessions(), httpserver.LocalState, s.listHealth, filterParams...),
 	}
 }
 
@@ -170,6 +179,9 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.items = s.due(now, known.withoutImpossible(items))
 	s.outage.note(next.outageItem(), now)
 	known.applyCauses()
+	next.byObject = next.indexItems(view)
+	next.lastPaused = notePauses(s.last.lastPaused, view, now, s.cfg.Epoch)
+	next.reuse = next.resultsLife()
 	s.last = next
 	return next
 }

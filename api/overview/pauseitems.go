@@ -111,6 +111,7 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 func manyPausesItem(pool string, pauses []*fsmpb.Pause) item {
 	it := pauseItem(pauses[0])
 	it.object = ""
+	it.pool = pool
 	it.title = fmt.Sprintf("Signing is paused for %d keys", len(pauses))
 	if pool != fsm.DefaultPool {
 		it.title += " of pool " + pool

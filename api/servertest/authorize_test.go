@@ -33,6 +33,7 @@ const (
 // routeRights repeats the table of routes on purpose: a change must be made in both.
 var routeRights = map[string]rights{
 	"GET /v1/attention":                            {"admin operator viewer", shown, nothing},
+	"GET /v1/health":                               {"admin operator viewer", shown, nothing},
 	"GET /v1/overview":                             {"admin operator viewer", shown, nothing},
 	"GET /v1/events":                               {"admin operator viewer", shown, nothing},
 	"POST /v1/session":                             {"admin operator viewer", shown, nothing},

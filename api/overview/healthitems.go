@@ -1,0 +1,146 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// aboutPools has the kinds whose object can be the name of a pool. Other kinds name members, hosts
+// or forks, which may be called like a pool.
+var aboutPools = notAttestingAnd(
+	attention.KeysIdle, attention.VotesWrong, attention.SourceNotJustified, attention.BlockMissed,
+	attention.PayloadLost, attention.ProposalsFailing, attention.BlockPaidElsewhere,
+	attention.ExitOverdue, attention.ExitLimit, attention.ExitRefused, attention.KeystoresAllowed,
+	attention.RestoreRedirects,
+)
+
+// itemIndex finds the items of an object, including those that are summed up or have a stand-in.
+// It lacks pauses of more than a key, which are read from the present state.
+type itemIndex struct {
+	// ofPool is by name, ofPod by NAMESPACE/NAME or UID, and ofKey by the raw public key.
+	ofPool, ofPod, ofKey map[string][]*item
+	// inPool and inPod have the items about single keys of a pool or pod.
+	inPool, inPod map[string][]*item
+}
+
+func (s *snapshot) indexItems(view *fsm.View) itemIndex {
+	x := itemIndex{
+		ofPool: map[string][]*item{}, ofPod: map[string][]*item{}, ofKey: map[string][]*item{},
+		inPool: map[string][]*item{}, inPod: map[string][]*item{},
+	}
+	for _, items := range [][]item{s.items, s.found} {
+		for i := range items {
+			x.add(view, &items[i])
+		}
+	}
+	return x
+}
+
+func (x itemIndex) add(view *fsm.View, it *item) {
+	target := fsm.ParseTarget("key " + strings.TrimPrefix(it.object, "key "))
+	switch k := view.PausedKey(target); {
+	case it.pool != "":
+		x.inPool[it.pool] = append(x.inPool[it.pool], it)
+	case k != nil:
+		x.ofKey[string(k.GetPubkey())] = append(x.ofKey[string(k.GetPubkey())], it)
+		x.inPool[view.PoolOf(k)] = append(x.inPool[view.PoolOf(k)], it)
+		if k.GetState() == held {
+			x.inPod[podName(k.GetHolder())] = append(x.inPod[podName(k.GetHolder())], it)
+		}
+	case it.kind == attention.SigningPaused, it.object == "":
+	case slices.Contains(aboutPools, it.kind) && !strings.Contains(it.object, "/"):
+		x.ofPool[it.object] = append(x.ofPool[it.object], it)
+	case it.kind.Area() == wire.AreaKeys:
+		x.ofPod[it.object] = append(x.ofPod[it.object], it)
+	}
+}
+
+func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
+
+func (x itemIndex) aboutPod(p *fsmpb.Pod) []*item {
+	return slices.Concat(x.ofPod[podName(p)], x.ofPod[p.GetUid()])
+}
+
+// aboutPool returns the items of a pool that have one of the kinds.
+func (x itemIndex) aboutPool(pool string, kinds ...*attention.Kind) (items []*item) {
+	for _, it := range x.ofPool[pool] {
+		if slices.Contains(kinds, it.kind) {
+			items = append(items, it)
+		}
+	}
+	return items
+}
+
+// pauses returns an item for each of the targets that is paused. None may be a key.
+func (j *judge) pauses(targets []*fsmpb.PauseTarget) (items []*item) {
+	for _, t := range targets {
+		if p := j.view.Pause(t); p != nil {
+			items = append(items, new(widePauseItem(p)))
+		}
+	}
+	return items
+}
+
+// paused describes a pause. Who paused and why is told only to callers who see its item.
+func (j *judge) paused(p *fsmpb.Pause) wire.Health {
+	it := widePauseItem(p)
+	if k := j.view.PausedKey(p.GetTarget()); k != nil {
+		it = keyPauseItem(p, k)
+	}
+	h := wire.Health{State: wire.HealthStatePaused, Since: httpserver.Time(p.GetWallMs()), Reason: "Signing is paused."}
+	if it.isVisibleTo(j.caller) {
+		h.Reason = it.text
+	}
+	return h
+}
+
+// ofSigner returns the item which says that the remote signer signs nothing, if the object needs it.
+func (j *judge) ofSigner(r results) []*item {
+	if it := j.outageItem(); it != nil && r.remote > 0 {
+		return []*item{it}
+	}
+	return nil
+}
+
+// shown adds the stand-ins, and keeps each item that the caller sees once, the most urgent first.
+func (j *judge) shown(items []*item) (shown []*item) {
+	seen := make(map[itemKey]bool, len(items))
+	for _, own := range items {
+		for _, it := range append([]*item{own}, own.standIns...) {
+			key := itemKey{it.kind, it.object, it.title}
+			if !seen[key] && it.isVisibleTo(j.caller) {
+				shown = append(shown, it)
+			}
+			seen[key] = true
+		}
+	}
+	slices.SortFunc(shown, func(a, b *item) int {
+		return cmp.Or(
+			cmp.Compare(a.kind.Severity(), b.kind.Severity()), a.since.Compare(b.since),
+			cmp.Compare(a.title, b.title), cmp.Compare(a.object, b.object),
+		)
+	})
+	return shown
+}
+
+// explainedByPause has the critical kinds that say only that nothing is signed.
+var explainedByPause = notAttestingAnd(attention.NoLeader, attention.WritesStalled, attention.SourceNotJustified)
+
+// impliedState returns the best state that an object with this item can have, given its own results.
+func (it *item) impliedState(own wire.HealthState) wire.HealthState {
+	isCritical := it.kind.Severity() == wire.SeverityCritical
+	switch {
+	case own == wire.HealthStatePaused && (!isCritical || slices.Contains(explainedByPause, it.kind)):
+		return own
+	case isCritical:
+		return wire.HealthStateFailing
+	}
+	return wire.HealthStateDegraded
+}

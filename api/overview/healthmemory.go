@@ -1,0 +1,142 @@
+package overview
+
+import (
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+const (
+	// reusePerKey is how much longer counted results are reused for each key in use beyond freeRows.
+	// With 100,000 keys that makes about ten seconds. Pauses and items do not wait for it.
+	reusePerKey = 100 * time.Microsecond
+	// unwatchedFactor is how much more rarely results are counted while nobody asks for them.
+	unwatchedFactor = 6
+)
+
+func (c *census) resultsLife() time.Duration {
+	keys := 0
+	for _, n := range c.namespaces {
+		keys += n.served
+	}
+	return time.Duration(keys-freeRows) * reusePerKey
+}
+
+// countedResults keeps the results of pods and pools in a large cluster. They are the same for all callers.
+type countedResults struct {
+	mu    sync.Mutex
+	since time.Time
+	byID  map[resultsID]results
+}
+
+// resultsID changes when a pod is replaced or gets another number of keys. A pool has no pod.
+type resultsID struct {
+	pool     uint32
+	pod, uid string
+	keys     int
+	remote   bool
+}
+
+// resultsOfKeys sums up the keys, which all have one user.
+func (j *judge) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *user) results {
+	c := &j.service.counted
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byID == nil || j.reuse <= 0 || j.at.Sub(c.since) >= j.reuse {
+		c.byID = make(map[resultsID]results)
+		c.since = j.at
+	}
+	r, known := c.byID[id]
+	if known {
+		return r
+	}
+	for pubkey := range keys {
+		// A key that a pod still holds in a shared pool counts for that pod.
+		if k := j.view.Key(pubkey); k != nil && (id.pod != "" || k.GetState() != held) {
+			r = r.plus(j.resultOf(k, u))
+		}
+	}
+	c.byID[id] = r
+	return r
+}
+
+// notePauses returns when each pause of the last epochs was last seen, by the name of its target. A
+// resumed key gets as much time to attest as a new one.
+func notePauses(before map[string]time.Time, view *fsm.View, now time.Time, epoch time.Duration) map[string]time.Time {
+	seen := make(map[string]time.Time)
+	for name, at := range before {
+		if now.Sub(at) < (silentEpochs+1)*epoch {
+			seen[name] = at
+		}
+	}
+	for p := range view.Pauses() {
+		seen[fsm.TargetName(p.GetTarget())] = now
+	}
+	return seen
+}
+
+// stateChanges remembers when this node saw pools and pods change their state. That dates the
+// states whose beginning is not recorded, such as working.
+type stateChanges struct {
+	mu    sync.Mutex
+	noted time.Time
+	last  map[objectID]stateChange
+}
+
+type objectID struct {
+	kind            wire.ObjectKind
+	namespace, name string
+}
+
+type stateChange struct {
+	state wire.HealthState
+	since time.Time
+}
+
+// date fills in missing times. If the list is complete, it first notes the changes.
+func (c *stateChanges) date(list []wire.ObjectHealth, now time.Time, isComplete bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isComplete && !now.Before(c.noted) {
+		c.note(list, now)
+	}
+	for i := range list {
+		o := &list[i]
+		last := c.last[objectID{o.Kind, o.Namespace, o.Name}]
+		if o.Health.Since.IsZero() && last.state == o.Health.State {
+			o.Health.Since = last.since
+		}
+	}
+}
+
+func (c *stateChanges) note(list []wire.ObjectHealth, now time.Time) {
+	before := c.last
+	c.last = make(map[objectID]stateChange, len(list))
+	c.noted = now
+	for _, o := range list {
+		id := objectID{o.Kind, o.Namespace, o.Name}
+		last, known := before[id]
+		// An object whose state was not known can have had the new one for long.
+		if known && last.state != o.Health.State && last.state != wire.HealthStateUnknown {
+			last.since = now.UTC()
+		} else if last.state != o.Health.State {
+			last.since = time.Time{}
+		}
+		last.state = o.Health.State
+		c.last[id] = last
+	}
+}
+
+// watchHealth notices changes while nobody asks.
+func (s *Service) watchHealth(last *snapshot) {
+	s.changes.mu.Lock()
+	isDue := last.at.Sub(s.changes.noted) >= unwatchedFactor*last.reuse
+	s.changes.mu.Unlock()
+	if isDue && !last.unused.Validators {
+		s.Health(access.Caller{Role: access.RoleViewer}, Filter{})
+	}
+}
