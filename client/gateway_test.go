@@ -55,6 +55,14 @@ func TestErrorOfAGatewayIsAnOutage(t *testing.T) {
 	}
 }
 
+func TestAcceptanceByAGatewayIsNoPendingKubeconfig(t *testing.T) {
+	t.Parallel()
+	c, _ := connect(t, behindGateway(t, 1<<30, http.StatusAccepted, "{}"))
+	_, err := c.Kubeconfig(t.Context(), KubeconfigOptions{Project: "p", Cloud: "c"})
+	require.ErrorIs(t, err, ErrAnswer)
+	require.ErrorContains(t, err, "something other than Keysteward")
+}
+
 func TestPodOutlastsTheErrorsOfAGateway(t *testing.T) {
 	t.Parallel()
 	c, _ := connect(t, behindGateway(t, 3, http.StatusNotFound, "404 page not found"))

@@ -116,6 +116,9 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	}
 	if r.status == http.StatusAccepted {
 		pending, err := decode[wire.PendingKubeconfig](r)
+		if r.cluster() == "" && pending.Step == "" { // Servers up to 0.6.0 do not name their cluster.
+			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202", o.text(), ErrAnswer)
+		}
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", o.text(), err)
 		}
