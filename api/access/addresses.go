@@ -12,8 +12,10 @@ import (
 // Addresses says whether the provider gives people's addresses: it has the last time at which any member served each kind of
 // session. Members of different versions exchange it, so its JSON must stay compatible.
 type Addresses struct {
-	Given   time.Time `json:"given,omitzero"`
-	Lacking time.Time `json:"lacking,omitzero"`
+	Given time.Time `json:"given,omitzero"`
+	// AsSubject is for sessions whose address is their subject. They do not count as Given.
+	AsSubject time.Time `json:"asSubject,omitzero"`
+	Lacking   time.Time `json:"lacking,omitzero"`
 	// Unknown is for sessions with [User.AddressUnknown]. They count as Lacking too.
 	Unknown time.Time `json:"unknown,omitzero"`
 }
@@ -23,7 +25,12 @@ type Addresses struct {
 const AddressMemory = 31 * 24 * time.Hour
 
 // AreGiven reports whether a member has recently served a person with an address.
-func (a Addresses) AreGiven() bool { return failpoint.Now().Sub(a.Given) < AddressMemory }
+func (a Addresses) AreGiven() bool {
+	return a.MayDiffer() || failpoint.Now().Sub(a.AsSubject) < AddressMemory
+}
+
+// MayDiffer reports whether a member has recently seen a sign that a subject does not tell the address.
+func (a Addresses) MayDiffer() bool { return failpoint.Now().Sub(a.Given) < AddressMemory }
 
 // IsOnlySubject reports whether the subjects that have used an address are that address itself. A
 // suspension of it then matches the person without UserInfo; see [User.Address].
@@ -43,6 +50,8 @@ type addressTable struct {
 
 func (t *addressTable) note(u User, now time.Time) {
 	switch {
+	case !u.LacksAddress() && IsOnlySubject(u.Address(), []string{u.Subject}):
+		t.add(Addresses{AsSubject: now})
 	case !u.LacksAddress():
 		t.add(Addresses{Given: now})
 	case u.AddressUnknown:
@@ -56,6 +65,7 @@ func (t *addressTable) add(a Addresses) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last.Given = later(t.last.Given, a.Given)
+	t.last.AsSubject = later(t.last.AsSubject, a.AsSubject)
 	t.last.Lacking = later(t.last.Lacking, a.Lacking)
 	t.last.Unknown = later(t.last.Unknown, a.Unknown)
 }
@@ -66,6 +76,10 @@ func (g *Gate) Addresses() Addresses {
 	defer g.addresses.mu.Unlock()
 	return g.addresses.last
 }
+
+// NoteUserInfoAddresses records that UserInfo has addresses. That counts even if they have equalled
+// the subjects so far, because its failure can hide one that does not.
+func (g *Gate) NoteUserInfoAddresses() { g.addresses.add(Addresses{Given: failpoint.Now()}) }
 
 // LastWithoutAddress returns when a member last served a person whom no suspension by address can match, or the zero time.
 func (g *Gate) LastWithoutAddress() time.Time { return g.Addresses().Lacking }

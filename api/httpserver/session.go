@@ -71,6 +71,9 @@ func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
 // LastWithoutAddress is [access.Gate.LastWithoutAddress].
 func (c *Call) LastWithoutAddress() time.Time { return c.server.gate.LastWithoutAddress() }
 
+// NoteUserInfoAddresses is [access.Gate.NoteUserInfoAddresses].
+func (c *Call) NoteUserInfoAddresses() { c.server.gate.NoteUserInfoAddresses() }
+
 // Addresses is [access.Gate.Addresses].
 func (c *Call) Addresses() access.Addresses { return c.server.gate.Addresses() }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/node/clouds"
 )
 
@@ -45,8 +46,34 @@ func TestSuspendedAddressThatIsASubjectBarsNobodyElse(t *testing.T) {
 	require.False(t, o.getsSession("bob@example.org"))
 	require.Zero(t, o.signInItem())
 
+	erin := splitUser{`"sub":"Erin@example.org","groups":["staking"],"email":"erin@example.org"`, "broken"}
+	require.Equal(t, http.StatusOK, o.get("/v1/session", cookiesOf(o.visitAs(erin, "/"))).Code)
+	require.True(t, o.getsSession("alice@example.org"), "that address is its subject too")
+	require.False(t, o.getsSession("bob@example.org"))
+
 	o.visitAs(splitUser{`"groups":["staking"],"email":"kim@example.org"`, "broken"}, "/")
 	require.False(t, o.getsSession("alice@example.org"), "the provider has addresses, so hers can be another")
+}
+
+func TestMembersTellEachOtherWhetherSubjectsAreEnough(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	o.oneNode = true
+	o.change(func(c *api.Config) {
+		c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{} }, o.transport)
+	})
+	reporter := scriptedTest{harness: o.harness}
+	const (
+		erin    = `"sub":"erin@example.org","groups":["staking"]`
+		address = `,"email":"erin@example.org"`
+	)
+	o.visitAs(splitUser{erin + address, "broken"}, "/")
+	seen := reporter.ownReport().Uses.Addresses
+	require.True(t, seen.AreGiven(), "any address can be suspended")
+	require.False(t, seen.MayDiffer())
+
+	o.visitAs(splitUser{erin, erin + address}, "/")
+	require.True(t, reporter.ownReport().Uses.Addresses.MayDiffer(), "a failure of UserInfo can hide an address")
 }
 
 func TestSubjectThatOnlyLooksLikeAnAddressEvadesNoSuspension(t *testing.T) {

@@ -147,6 +147,9 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 		return s.failed(c, a, failureCode(err), err), nil
 	}
 	view := c.Node().View()
+	if s.provider.userInfoHasAddresses.Load() {
+		c.NoteUserInfoAddresses()
+	}
 	if err := s.provider.checkUserInfo(view, c.Addresses(), id, a); err != nil {
 		tellForm(c, explanationCookie, err.Error())
 		return s.failed(c, a, failureCode(err), err), nil

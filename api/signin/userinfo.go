@@ -34,7 +34,7 @@ func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identit
 // addresses. An @ does not show that, because a login name can have one and differ from the address.
 // So each suspended address must be known as its owner's subject, and the provider must give no others.
 func subjectsAreAddresses(v *fsm.View, seen access.Addresses, id *identity) bool {
-	if id.user().Address() == "" || seen.AreGiven() {
+	if id.user().Address() == "" || seen.MayDiffer() {
 		return false
 	}
 	for s := range v.Suspensions() {
