@@ -170,10 +170,10 @@ func (a *api) apply(t *testing.T, objects []unstructured.Unstructured, kinds ...
 	require.NoError(t, err, out)
 }
 
-// testUpgrades checks that the init job is created again after its removal, and with another name
-// for another image.
+// testUpgrades checks that each upgrade has a new init job, which stays unless values say otherwise.
 func (a *api) testUpgrades(t *testing.T) {
 	t.Helper()
+	const vanishing = "--set=initJob.ttlSecondsAfterFinished=600"
 	helm := func(verb string, args ...string) []string {
 		args = append([]string{verb, "upgrades", chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig}, args...)
 		out, err := run(t, nil, programs.Path(t, "helm"), args...)
@@ -184,20 +184,19 @@ func (a *api) testUpgrades(t *testing.T) {
 		var names []string
 		for _, j := range jobs.Items {
 			names = append(names, j.Name)
+			require.Equal(t, slices.Contains(args, vanishing), j.Spec.TTLSecondsAfterFinished != nil,
+				"Helm 4 fails if the Job vanishes while it waits")
 		}
 		return names
 	}
 	first := helm("install")
 	require.Len(t, first, 1)
-	require.Equal(t, first, helm("upgrade"))
-	now := metav1.DeletePropagationBackground
-	require.NoError(t, a.admin.BatchV1().Jobs("more").Delete(t.Context(), first[0], metav1.DeleteOptions{PropagationPolicy: &now}))
-	require.Equal(t, first, helm("upgrade"), "created again")
 	a.failJob(t, "more", first[0])
 	require.NotEqual(t, first, helm("upgrade"), "a failed Job is replaced")
-	vanishing := []string{"--set", "initJob.ttlSecondsAfterFinished=600"}
-	earlier := helm("upgrade", vanishing...)
-	require.NotEqual(t, earlier, helm("upgrade", vanishing...), "each upgrade gets the whole time to live")
+	earlier := helm("upgrade", vanishing)
+	require.NotEqual(t, earlier, helm("upgrade", vanishing), "each upgrade gets the whole time to live")
+	helm("upgrade", "--reset-values")
+	helm("upgrade", "--force-replace", "--server-side=false")
 	second := helm("upgrade", "--set", "image.tag=v2")
 	require.Len(t, second, 1)
 	require.NotEqual(t, first, second)

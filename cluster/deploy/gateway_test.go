@@ -63,12 +63,12 @@ func TestTraefikIsConfiguredOnlyWhereItServesTheIngress(t *testing.T) {
 	t.Parallel()
 	const ingress = "publicNames={a.test},ingress.enabled=true,"
 	for values, want := range map[string]bool{
-		"ingress.className=":                            true,
-		"ingress.className=traefik-internal":            true,
-		"ingress.className=public,ingress.traefik=true": true,
-		"ingress.className=nginx":                       false,
-		"ingress.traefik=false":                         false,
-		`service.annotations.traefik\.ingress\.kubernetes\.io/service\.serverstransport=mine@file`: false,
+		"ingress.className=":                              false,
+		"ingress.className=traefik-internal":              true,
+		"ingress.className=public,ingress.traefik=true":   true,
+		"ingress.className=nginx":                         false,
+		"ingress.className=traefik,ingress.traefik=false": false,
+		`ingress.className=traefik,service.annotations.traefik\.ingress\.kubernetes\.io/service\.serverstransport=mine@file`: false,
 	} {
 		objects, _ := rendered(t, "--api-versions", traefikKind, "--set", ingress+values)
 		require.Equal(t, want, hasKind(objects, "ServersTransport"), values)
@@ -101,9 +101,12 @@ func (a *api) testCACopy(t *testing.T) {
 
 func (a *api) followCA(t *testing.T, in, values string) {
 	t.Helper()
-	helm := func() {
-		out, err := run(t, nil, programs.Path(t, "helm"), "upgrade", "--install", "keysteward", chart, "-n", in,
-			"--create-namespace", "--kubeconfig", a.cluster.AdminKubeconfig, "--set", route+","+values)
+	helm := func(more ...string) {
+		args := []string{
+			"upgrade", "--install", "keysteward", chart, "-n", in,
+			"--create-namespace", "--kubeconfig", a.cluster.AdminKubeconfig, "--set", route + "," + values,
+		}
+		out, err := run(t, nil, programs.Path(t, "helm"), append(args, more...)...)
 		require.NoError(t, err, out)
 	}
 	secrets := a.admin.CoreV1().Secrets(in)
@@ -133,6 +136,10 @@ func (a *api) followCA(t *testing.T, in, values string) {
 	_, err = secrets.Update(t.Context(), secret, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	a.runPod(t, in, only[batchv1.CronJob](t, objects, "CronJob").Spec.JobTemplate.Spec.Template.Spec)
+	requireCopy()
+	helm()
+	requireCopy()
+	helm("--force-replace", "--server-side=false")
 	requireCopy()
 }
 

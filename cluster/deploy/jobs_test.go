@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -16,14 +17,15 @@ import (
 
 func TestDemandsOfThePlatformReachEveryPod(t *testing.T) {
 	t.Parallel()
-	objects, _ := rendered(t, "--set", "podLabels.team=a,podAnnotations.note=b,priorityClassName=high,"+
+	objects, _ := rendered(t, "--set", "podLabels.team=a,podAnnotations.note=b,"+
 		"resources.limits.cpu=2,resources.requests.ephemeral-storage=1Gi,networkPolicy.egress[0].ports[0].port=6443")
 	pods := templates(t, objects)
 	require.Len(t, pods, 3)
 	for name, pod := range pods {
-		got := []string{pod.Labels["team"], pod.Annotations["note"], pod.Spec.PriorityClassName}
-		require.Equal(t, []string{"a", "b", "high"}, got, name)
-		require.Equal(t, pods["StatefulSet/keysteward"].Spec.Containers[0].Resources, pod.Spec.Containers[0].Resources, name)
+		got := []string{pod.Labels["team"], pod.Annotations["note"]}
+		require.Equal(t, []string{"a", "b"}, got, name)
+		require.Contains(t, pod.Spec.Containers[0].Resources.Limits, corev1.ResourceCPU, name)
+		require.Contains(t, pod.Spec.Containers[0].Resources.Requests, corev1.ResourceEphemeralStorage, name)
 		var allowed []string
 		for _, policy := range of[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy") {
 			selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
@@ -45,7 +47,43 @@ func portsOf(ports []networkingv1.NetworkPolicyPort) (names []string) {
 	return names
 }
 
-func TestJobStaysAndIsRenamedWithItsPod(t *testing.T) {
+// jobPods returns the pods of the Job and the CronJob.
+func jobPods(t *testing.T, args ...string) map[string]corev1.PodTemplateSpec {
+	t.Helper()
+	objects, _ := rendered(t, args...)
+	pods := templates(t, objects)
+	delete(pods, "StatefulSet/keysteward")
+	require.Len(t, pods, 2)
+	return pods
+}
+
+func TestJobsNeedNoRoomForAnotherMember(t *testing.T) {
+	t.Parallel()
+	const large = `{"cpu":2,"memory":"4Gi","ephemeral-storage":"9Gi","example.org/tpm":1}`
+	for _, pod := range jobPods(t, "--set=priorityClassName=high", "--set-json", `resources={"requests":`+large+`,"limits":`+large+`}`) {
+		got, err := json.Marshal(pod.Spec.Containers[0].Resources)
+		require.NoError(t, err)
+		require.JSONEq(t, `{"requests": {"cpu": "50m", "memory": "64Mi", "ephemeral-storage": "128Mi"},
+			"limits": {"cpu": "200m", "memory": "256Mi", "ephemeral-storage": "128Mi"}}`, string(got))
+		require.Empty(t, pod.Spec.PriorityClassName)
+	}
+	for _, pod := range jobPods(t, "--set=initJob.priorityClassName=low") {
+		require.Len(t, pod.Spec.Containers[0].Resources.Limits, 1)
+		require.Equal(t, "low", pod.Spec.PriorityClassName)
+	}
+}
+
+func TestNullKeepsALabelOrAnnotationFromTheJobs(t *testing.T) {
+	t.Parallel()
+	for _, pod := range jobPods(t, "--set", "podLabels.a=1x,podLabels.b=2x,podAnnotations.a=1x,podAnnotations.b=2x",
+		"--set", "initJob.podLabels.a=null,initJob.podAnnotations.a=null,initJob.podAnnotations.b=") {
+		require.NotContains(t, pod.Labels, "a")
+		require.Equal(t, "2x", pod.Labels["b"])
+		require.Equal(t, map[string]string{"b": ""}, pod.Annotations)
+	}
+}
+
+func TestRenderedJobVanishesAndIsRenamedWithItsPod(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	for values, memory := range map[string]string{
@@ -53,12 +91,12 @@ func TestJobStaysAndIsRenamedWithItsPod(t *testing.T) {
 		"podLabels.a=b":                                 "64Mi",
 		"podAnnotations.a=b":                            "64Mi",
 		"podAnnotations.a=b,initJob.podAnnotations.a=c": "64Mi",
-		"resources.limits.cpu=2":                        "512Mi",
+		"resources.limits.cpu=2":                        "64Mi",
 		"initJob.resources.requests.memory=100Mi":       "100Mi",
 	} {
 		objects, _ := rendered(t, "--set", values)
 		job := only[batchv1.Job](t, objects, "Job")
-		require.Nil(t, job.Spec.TTLSecondsAfterFinished, "Helm 4 fails if the Job vanishes while it waits")
+		require.Equal(t, new(int32(600)), job.Spec.TTLSecondsAfterFinished, "kustomize changes the image, but not the name")
 		require.Equal(t, memory, job.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String(), values)
 		require.False(t, names[job.Name], "a Job's pod cannot change: %s", values)
 		names[job.Name] = true

@@ -194,16 +194,20 @@ initJob:
   # Validity of the nodes' certificates and of the admin's. A renewal needs a lifetime of at least 10m.
   lifetime: 8760h
   adminLifetime: 2160h
-  # Time after which the finished Job is deleted. 0: it stays. Keep 0 under Argo CD or Flux, which would create it again and
-  # again. Another value must be longer than Helm's --timeout, because Helm 4 fails if the Job vanishes while it waits.
-  ttlSecondsAfterFinished: 0
+  # Time after which the finished Job is deleted. 0: it stays. Default: it stays until the next upgrade, but gets 600 from
+  # `helm template`. Set 0 under Argo CD, which would create it again and again. Another value must be longer than Helm's
+  # --timeout, because Helm 4 fails if the Job vanishes while it waits.
+  # ttlSecondsAfterFinished: 0
   annotations: {}
   # For the pods of this Job and of `renewal`. They are added to podLabels and podAnnotations, and override those.
+  # null removes a key.
   podLabels: {}
   podAnnotations: {}
-  # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory, or the same as the members if `resources` has a
-  # CPU limit or ephemeral storage.
+  # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory. If `resources` has these kinds, also a CPU limit
+  # of 200m, and 128Mi of ephemeral storage.
   resources: {}
+  # They do not get the members' priorityClassName, with which they could evict other pods at each run.
+  priorityClassName: ""
 
 # CronJob that renews the certificates of initJob in the last third of their lifetime, or when they lack a name.
 # It changes no other Secret. For backendTLSPolicy it also copies the API's CA, even with enabled: false.
@@ -265,8 +269,8 @@ ingress:
   className: ""
   # Secret with the certificate that people's browsers get. Default: the controller's own.
   tlsSecret: ""
-  # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm sees that kind, className is
-  # empty or contains "traefik", and service.annotations set no scheme or transport.
+  # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm sees that kind, className
+  # contains "traefik", and service.annotations set no scheme or transport.
   traefik: auto
   # They are added to the chart's annotations for ingress-nginx, and override those.
   annotations: {}

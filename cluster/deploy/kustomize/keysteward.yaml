@@ -435,7 +435,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: keysteward-init-2998fdd2
+  name: keysteward-init-1a08a153
   namespace: keysteward
   labels:
     app.kubernetes.io/name: keysteward
@@ -476,8 +476,11 @@ spec:
             - --admin=admin
             - --admin-lifetime=2160h
           resources:
-            requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 256Mi}
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -540,8 +543,11 @@ spec:
                 - --admin=admin
                 - --admin-lifetime=2160h
               resources:
-                requests: {cpu: 50m, memory: 64Mi}
-                limits: {memory: 256Mi}
+                limits:
+                  memory: 256Mi
+                requests:
+                  cpu: 50m
+                  memory: 64Mi
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

@@ -186,6 +186,7 @@ func (in *installation) follow(step int) {
 			in.updateEndpoints()
 		case strings.HasPrefix(command, "helm upgrade "):
 			helm := in.start(command)
+			in.machine.runJob()
 			in.machine.rollOut()
 			in.operator.succeeds(helm)
 		case strings.HasSuffix(command, " status"): // It fails until the cluster has settled.

@@ -81,15 +81,22 @@ func newMachine(t *testing.T, cluster *kubetest.Cluster, publicCAs string) *mach
 	return m
 }
 
+// runJob waits for a Job that has not started, and runs it.
 func (m *machine) runJob() {
 	jobs := m.api.BatchV1().Jobs(release)
-	var list *batchv1.JobList
+	var job *batchv1.Job
 	require.Eventually(m.t, func() bool {
-		var err error
-		list, err = jobs.List(m.t.Context(), metav1.ListOptions{})
-		return err == nil && len(list.Items) > 0
-	}, Patience, poll, "there is no Job")
-	job := &list.Items[0]
+		list, err := jobs.List(m.t.Context(), metav1.ListOptions{})
+		if err != nil {
+			return false
+		}
+		for i := range list.Items {
+			if list.Items[i].Status.StartTime == nil {
+				job = &list.Items[i]
+			}
+		}
+		return job != nil
+	}, Patience, poll, "there is no new Job")
 	job.Status.StartTime = new(metav1.Now()) // helm --wait waits for it.
 	_, err := jobs.UpdateStatus(m.t.Context(), job, metav1.UpdateOptions{})
 	require.NoError(m.t, err)

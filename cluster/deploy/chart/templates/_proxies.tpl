@@ -41,7 +41,7 @@ true
 {{- define "keysteward.configuresTraefik" -}}
 {{- if (.Values.ingress).enabled -}}
 {{- $choice := dig "traefik" "auto" .Values.ingress | toString -}}
-{{- $class := .Values.ingress.className | default "traefik" -}}
+{{- $class := .Values.ingress.className | default "" -}}
 {{- $installed := .Capabilities.APIVersions.Has "traefik.io/v1alpha1/ServersTransport" -}}
 {{- $own := contains "traefik.ingress.kubernetes.io/service.servers" (toJson .Values.service.annotations) -}}
 {{- if or (eq $choice "true") (and (eq $choice "auto") (contains "traefik" $class) $installed (not $own)) -}}

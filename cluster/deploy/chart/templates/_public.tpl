@@ -44,7 +44,7 @@ certificate can have is left out, because a release that has one must still upgr
 {{- end -}}
 {{- if (.Values.httpRoute).enabled -}}
 {{- if not .Values.httpRoute.parentRefs -}}
-{{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: GATEWAY, namespace: NAMESPACE}]: `kubectl get gateways -A` lists them" -}}
+{{- fail "httpRoute.enabled needs httpRoute.parentRefs, such as [{name: GATEWAY, namespace: NAMESPACE, sectionName: HTTPS-LISTENER}]: `kubectl describe gateways -A` lists them" -}}
 {{- end -}}
 {{- if not (include "keysteward.routeHosts" . | fromJsonArray) -}}
 {{- fail "httpRoute.enabled needs a host name, not only an IP address: set oidc.redirectUrl, publicNames or httpRoute.hostnames" -}}

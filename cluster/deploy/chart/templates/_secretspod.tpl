@@ -5,8 +5,8 @@ does only that unless `secrets` is set.
 {{- define "keysteward.secretsPod" -}}
 {{- with .root -}}
 {{- $name := include "keysteward.fullname" . -}}
-{{- $labels := mergeOverwrite (dict) .Values.podLabels (.Values.initJob.podLabels | default dict) -}}
-{{- $annotations := mergeOverwrite (dict) .Values.podAnnotations (.Values.initJob.podAnnotations | default dict) -}}
+{{- $labels := include "keysteward.overridden" (list .Values.podLabels .Values.initJob.podLabels) | fromJson -}}
+{{- $annotations := include "keysteward.overridden" (list .Values.podAnnotations .Values.initJob.podAnnotations) | fromJson -}}
 metadata:
   labels: {{- include "keysteward.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ $.component }}
@@ -23,7 +23,7 @@ spec:
   {{- with .Values.imagePullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with .Values.priorityClassName }}
+  {{- with .Values.initJob.priorityClassName }}
   priorityClassName: {{ . }}
   {{- end }}
   securityContext: {{- include "keysteward.podSecurity" . | nindent 4 }}
@@ -75,21 +75,37 @@ spec:
 {{- end }}
 {{- end -}}
 
+{{- /* Merges a list of maps into one, as JSON. The later value counts, and null removes a key. */ -}}
+{{- define "keysteward.overridden" -}}
+{{- $merged := dict -}}
+{{- range . -}}
+{{- range $key, $value := . -}}
+{{- $_ := set $merged $key $value -}}
+{{- if kindIs "invalid" $value -}}
+{{- $_ := unset $merged $key -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $merged -}}
+{{- end -}}
+
 {{- /*
-A CPU limit or ephemeral storage in `resources` is a sign of a quota or a policy. The members' amounts are known to satisfy it,
-with its minimums and ratios. Their devices are left out.
+A quota or a policy can demand each kind of request and limit that the members have. The amounts stay small, because a quota or
+the nodes may have no room for another member.
 */ -}}
 {{- define "keysteward.jobResources" -}}
-{{- $requests := pick (.Values.resources.requests | default dict) "cpu" "memory" "ephemeral-storage" -}}
-{{- $limits := pick (.Values.resources.limits | default dict) "cpu" "memory" "ephemeral-storage" -}}
-{{- if .Values.initJob.resources -}}
-{{- toYaml .Values.initJob.resources -}}
-{{- else if or $limits.cpu (get $limits "ephemeral-storage") (get $requests "ephemeral-storage") -}}
-{{- dict "requests" $requests "limits" $limits | toYaml -}}
-{{- else -}}
-requests: {cpu: 50m, memory: 64Mi}
-limits: {memory: 256Mi}
+{{- $small := dict
+  "requests" (dict "cpu" "50m" "memory" "64Mi" "ephemeral-storage" "128Mi")
+  "limits" (dict "cpu" "200m" "memory" "256Mi" "ephemeral-storage" "128Mi") -}}
+{{- $resources := dict "requests" (pick $small.requests "cpu" "memory") "limits" (pick $small.limits "memory") -}}
+{{- range $side, $amounts := $small -}}
+{{- range $kind, $amount := $amounts -}}
+{{- if get (get $.Values.resources $side | default dict) $kind -}}
+{{- $_ := set (get $resources $side) $kind $amount -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+{{- .Values.initJob.resources | default $resources | toYaml -}}
 {{- end -}}
 
 {{- /* Secrets named by the operator: the job does not create them. */ -}}

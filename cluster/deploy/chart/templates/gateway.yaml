@@ -44,11 +44,15 @@ spec:
 {{- end }}
 {{- with include "keysteward.caCopy" . }}
 ---
-# The Job and the CronJob write ca.crt. Helm does not own that field, so an upgrade keeps it.
+# The Job and the CronJob write ca.crt. An upgrade repeats it, or --force-replace would remove it.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ . }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "keysteward.labels" $ | nindent 4 }}
+{{- with lookup "v1" "ConfigMap" $.Release.Namespace . | dig "data" "ca.crt" "" }}
+data:
+  ca.crt: {{ toJson . }}
+{{- end }}
 {{- end }}

@@ -39,13 +39,17 @@ subjects:
 ---
 {{- $pod := include "keysteward.secretsPod" (dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure" "secrets" $creates) }}
 {{- $job := printf "%s-%s" $name ($pod | sha256sum | trunc 8) }}
-{{- /* Helm 4 waits for the Job, so an upgrade replaces one that has failed, or that could delete itself at any moment. */}}
-{{- $failed := false }}
-{{- range lookup "batch/v1" "Job" .Release.Namespace $job | dig "status" "conditions" list }}
-{{- $failed = or $failed (and (eq .type "Failed") (eq .status "True")) }}
-{{- end }}
-{{- if and .Release.IsUpgrade (or $failed .Values.initJob.ttlSecondsAfterFinished) }}
+{{- /* Each upgrade has a new Job: the former one may have failed or be about to vanish, and --force-replace cannot replace it. */}}
+{{- if .Release.IsUpgrade }}
 {{- $job = printf "%s-%s" $name (print $pod .Release.Revision | sha256sum | trunc 8) }}
+{{- end }}
+{{- /*
+Helm 4 fails if the Job vanishes while it waits. But the output of `helm template` can get another image under the same name, so
+there the Job must go. Only there does lookup return no list. Helm keeps its releases in Secrets, so it may list those.
+*/}}
+{{- $ttl := .Values.initJob.ttlSecondsAfterFinished }}
+{{- if and (kindIs "invalid" $ttl) (eq .Release.Revision 1) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- $ttl = 600 }}
 {{- end }}
 # Jobs are immutable, so a changed one needs another name.
 apiVersion: batch/v1
@@ -60,7 +64,7 @@ metadata:
   {{- end }}
 spec:
   backoffLimit: 20
-  {{- with .Values.initJob.ttlSecondsAfterFinished }}
+  {{- with $ttl }}
   ttlSecondsAfterFinished: {{ int . }}
   {{- end }}
   template: {{- $pod | nindent 4 }}
