@@ -62,6 +62,9 @@ type Config struct {
 	// Unfit returns a reason why another node should lead, such as an expired certificate, or "" if there is none. It may be
 	// nil.
 	Unfit func() string
+	// Applied gets each log entry after it was applied, with the states around it. It may be nil. It
+	// must not block or change its arguments, because proposals wait for it.
+	Applied func(entry []byte, results []fsm.Result, before, after *fsm.View)
 
 	// Tracer traces commands and reads. If it is nil, nothing is traced.
 	Tracer trace.Tracer

@@ -70,6 +70,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	n.leader.renew()
 	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
 	n.replica.begun = make(chan struct{}, 1)
+	n.replica.observe = cfg.Applied
 	n.replica.cost = newReplayCost()
 	n.replica.advancedAt.Store(new(time.Now()))
 	n.close = sync.OnceValue(n.shutDown)

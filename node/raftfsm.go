@@ -33,6 +33,8 @@ type replica struct {
 	metrics *metrics
 	cost    *replayCost
 	dataDir string
+	// observe is [Config.Applied].
+	observe func(entry []byte, results []fsm.Result, before, after *fsm.View)
 	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not
 	// stop the node, because Raft then tries an older one.
 	live   atomic.Bool
@@ -63,7 +65,9 @@ func (r *replica) Apply(l *raft.Log) any {
 		return errBroken
 	}
 	began := time.Now()
-	results, err := r.machine.Apply(l.Index, l.Term, failpoint.Entry(l.Data))
+	before := r.machine.View()
+	entry := failpoint.Entry(l.Data)
+	results, err := r.machine.Apply(l.Index, l.Term, entry)
 	if errors.Is(err, fsm.ErrDiverged) {
 		err = fmt.Errorf("%w; keep its data folder for analysis and start the node with an "+
 			"empty one: docs/runbook.md#a-node-differs", err)
@@ -71,6 +75,9 @@ func (r *replica) Apply(l *raft.Log) any {
 	if err != nil {
 		r.breakDown(err)
 		return err
+	}
+	if r.observe != nil {
+		r.observe(entry, results, before, r.machine.View())
 	}
 	ended := time.Now()
 	r.cost.noteEntry(ended.Sub(began))

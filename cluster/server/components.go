@@ -32,6 +32,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -65,6 +66,8 @@ type components struct {
 	freshness *node.Freshness
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller
+	// ledger is nil if the genesis time of the chain is unknown.
+	ledger *epochs.Ledger
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
 	// watcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
@@ -172,6 +175,7 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	}
 	given, learned := o.deposits.splitIdentity()
 	c.learnedNetwork = learned
+	c.ledger = o.newLedger()
 	if err := o.node.open(c, given); err != nil {
 		return nil, err
 	}

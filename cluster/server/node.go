@@ -62,13 +62,17 @@ func (o *nodeOptions) checkElections() error {
 
 func (o *nodeOptions) open(c *components, network *fsmpb.Network) (err error) {
 	node.PaceGarbageCollection()
-	c.node, err = node.Open(node.Config{
+	cfg := node.Config{
 		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
 		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
 		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.unfit, MinFreeDisk: o.minFreeDisk.bytes,
 		SnapshotsKept: o.snapshotsKept, Network: network, CheckChain: c.checkChain,
 		Tracer: c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
-	}, c.link)
+	}
+	if c.ledger != nil {
+		cfg.Applied = c.ledger.Observe
+	}
+	c.node, err = node.Open(cfg, c.link)
 	if err != nil {
 		return fmt.Errorf("--data-dir %s: %w", o.dataDir, err)
 	}

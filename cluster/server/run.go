@@ -69,6 +69,9 @@ func (c *components) background() []func(context.Context) error {
 		list = append(list, func(ctx context.Context) error { c.podTokens.FollowKeys(ctx, c.reviewer.PublicKeys, c.log); return nil })
 		list = append(list, func(ctx context.Context) error { c.podTokens.Probe(ctx); return nil })
 	}
+	if c.ledger != nil {
+		list = append(list, func(ctx context.Context) error { c.ledger.Run(ctx); return nil })
+	}
 	if c.genesis != nil {
 		list = append(list, func(ctx context.Context) error { c.genesis.Watch(ctx); return nil })
 	}

@@ -26,6 +26,8 @@ type State struct {
 	Caller *fsmpb.Caller
 	// Applied, if set, is called with each log entry after the entry has been applied.
 	Applied func(entry []byte)
+	// Observe is like Applied, but also gets the results and the states around the entry.
+	Observe func(entry []byte, results []fsm.Result, before, after *fsm.View)
 
 	mu sync.Mutex
 }
@@ -98,12 +100,16 @@ func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {
 		return nil, err
 	}
 	s.Index++
+	before := s.View()
 	results, err := s.Machine.Apply(s.Index, s.Term, entry)
 	if err != nil {
 		return nil, err
 	}
 	if s.Applied != nil {
 		s.Applied(entry)
+	}
+	if s.Observe != nil {
+		s.Observe(entry, results, before, s.View())
 	}
 	return results[0].Value, results[0].Err()
 }

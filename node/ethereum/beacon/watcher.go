@@ -21,6 +21,8 @@ type (
 	Group = watcher.Group
 	// KeyDuties are the duties of one validator.
 	KeyDuties = watcher.KeyDuties
+	// RecentDuties has a validator's results in the latest epochs.
+	RecentDuties = watcher.RecentDuties
 	// Proposal is a block that a validator has or had to propose.
 	Proposal = watcher.Proposal
 	// Streak counts the latest proposals of a pool that have all failed.

@@ -134,10 +134,11 @@ func (t *tally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
 	if !known {
-		d = KeyDuties{Counts: t.before[index].Counts, Epoch: t.epoch}
+		d = KeyDuties{Counts: t.before[index].Counts, Epoch: t.epoch, recent: t.before[index].recent}
 		d.since, _ = t.heldSince(k)
 	}
 	d.Counts = d.Plus(counts)
+	d.recent = d.recent.with(t.epoch, counts)
 	t.keys[index] = d
 	pod := t.podOf(k, slot)
 	pod.Counts = pod.Plus(counts)

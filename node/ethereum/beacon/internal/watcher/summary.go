@@ -93,6 +93,7 @@ type KeyDuties struct {
 	since int64
 	// neglected counts the latest misses in a row for which a pod had the key and no excuse.
 	neglected int
+	recent    RecentDuties
 }
 
 // Proposal is a block that a validator has or had to propose.

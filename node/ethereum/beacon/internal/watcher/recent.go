@@ -1,0 +1,39 @@
+package watcher
+
+// RecentDuties has a validator's results in the 64 epochs up to Epoch. The lowest bit of each set
+// stands for Epoch. Members of different versions exchange it.
+type RecentDuties struct {
+	Epoch        uint64 `json:"epoch"`
+	Attested     uint64 `json:"attested"`
+	Missed       uint64 `json:"missed"`
+	Proposed     uint64 `json:"proposed"`
+	MissedBlocks uint64 `json:"missedBlocks"`
+}
+
+// with returns the results after duties of an epoch were added.
+func (r RecentDuties) with(epoch uint64, c Counts) RecentDuties {
+	if epoch < r.Epoch {
+		r = RecentDuties{}
+	}
+	add := func(set uint64, n int64) uint64 {
+		set <<= epoch - r.Epoch
+		if n > 0 {
+			set |= 1
+		}
+		return set
+	}
+	return RecentDuties{
+		Epoch: epoch, Attested: add(r.Attested, c.Attested), Missed: add(r.Missed, c.MissedAttestations),
+		Proposed: add(r.Proposed, c.Proposed), MissedBlocks: add(r.MissedBlocks, c.MissedProposals),
+	}
+}
+
+// Recent returns a validator's latest results, as far as this node has read them as the leader. A
+// nil Watcher has none.
+func (w *Watcher) Recent(index uint64) RecentDuties {
+	if w == nil {
+		return RecentDuties{}
+	}
+	d, _ := w.Key(index)
+	return d.recent
+}

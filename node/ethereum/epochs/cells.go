@@ -1,0 +1,152 @@
+package epochs
+
+import (
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// State sums up an epoch. The values are those of the API.
+type State string
+
+// These are the states of a [Cell].
+const (
+	Unknown State = "unknown"
+	Running State = "running"
+	Done    State = "done"
+	Partly  State = "partly"
+	Missed  State = "missed"
+	Paused  State = "paused"
+)
+
+const (
+	// cutOffAfter is the age at which the log shows that this node is cut off. A leader writes an
+	// entry every 5 seconds.
+	cutOffAfter = 12 * time.Second
+	// lateShare is the part of an epoch during which the votes of the previous one are awaited.
+	lateShare = 4
+)
+
+// Cell is what was signed for a row or a key in one epoch.
+type Cell struct {
+	State State
+	// Expected counts the keys that are known to have had to attest.
+	Attested, Expected, Blocks int
+}
+
+// Judge returns the state of an epoch in which some keys had to attest.
+func Judge(attested, expected int) State {
+	switch {
+	case expected == 0:
+		return Unknown
+	case attested == 0:
+		return Missed
+	case attested < expected:
+		return Partly
+	}
+	return Done
+}
+
+// Row returns the cells of a pod or a shared pool, from an epoch up to the present one.
+func (l *Ledger) Row(h Holder, first int64, now time.Time) []Cell {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.rows[h]
+	if r == nil {
+		return nil
+	}
+	return l.cells(first, now, func(epoch int64) counts { return r.counts[place(epoch)] })
+}
+
+// Key is like [Ledger.Row] for one key of the given state.
+func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) []Cell {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if int(k.GetOrdinal()) >= len(l.keys) {
+		return nil
+	}
+	if own := l.view.Key(k.GetPubkey()); own == nil || own.GetOrdinal() != k.GetOrdinal() {
+		return nil // The ledger has not read a restore yet.
+	}
+	cells := l.cells(first, now, l.keys[k.GetOrdinal()].countsIn)
+	for i := range cells {
+		if cells[i].State == Running && !view.IsWithSigner(k) {
+			cells[i].State = Unknown
+		}
+		if cells[i].Attested > 0 {
+			cells[i].State = Done // One signature is all there is to know.
+		}
+	}
+	return cells
+}
+
+func (k *key) countsIn(epoch int64) counts {
+	c := counts{keys: 1}
+	switch {
+	case k.signed.has(epoch):
+		c.signed = 1
+	case k.paused.has(epoch):
+		c.stopped = 1
+	case k.missed.has(epoch):
+		c.missed = 1
+	}
+	if k.proposed.has(epoch) {
+		c.blocks = 1
+	}
+	return c
+}
+
+func (l *Ledger) cells(first int64, now time.Time, countsIn func(int64) counts) []Cell {
+	present := l.clock.At(now)
+	cells := make([]Cell, max(0, present+1-first))
+	isInTouch := now.Sub(l.logTime) < cutOffAfter
+	for i := range cells {
+		epoch := first + int64(i)
+		cell := Cell{State: Unknown}
+		if epoch > l.current-Kept && epoch <= l.current {
+			cell = countsIn(epoch).cell(l.whole.has(epoch) && epoch < l.current)
+		}
+		lacksVotes := cell.State == Missed || cell.State == Partly
+		isOpen := epoch >= l.current || (lacksVotes && l.awaitsLateVotes(epoch))
+		if isOpen {
+			cell.State = Unknown
+			cell.Expected = 0
+		}
+		if isOpen && isInTouch {
+			cell.State = Running
+		}
+		cells[i] = cell
+	}
+	return cells
+}
+
+// awaitsLateVotes reports whether an epoch has only just ended. A request of its last slot can
+// still wait for a new leader.
+func (l *Ledger) awaitsLateVotes(epoch int64) bool {
+	return l.logTime.Sub(l.clock.Start(epoch+1)) < l.clock.Epoch/lateShare
+}
+
+func (c counts) cell(isWhole bool) Cell {
+	cell := Cell{State: Unknown, Attested: int(c.signed), Blocks: int(c.blocks)}
+	if !isWhole {
+		return cell
+	}
+	cell.Expected = int(c.signed + c.missed + c.paused)
+	cell.State = Judge(cell.Attested, cell.Expected)
+	isPaused := c.paused > 0 || (c.stopped > 0 && c.stopped == c.keys)
+	switch {
+	case isPaused && c.signed == 0 && c.missed == 0:
+		cell.State = Paused
+	case cell.State == Done && c.unsure > 0:
+		cell.State = Unknown
+		cell.Expected = 0
+	}
+	return cell
+}

@@ -1,0 +1,275 @@
+// Package epochs remembers what the remote signer has signed in the latest epochs.
+//
+// Every node applies the committed signing decisions, so every node can keep a [Ledger], and it
+// survives the leader. It lives in memory beside the state machine, and reads the log in its own
+// goroutine (queue.go). Its clock is the time in the log: an epoch ends with the first entry after
+// it, so a replayed log gives the same result, and a node that is cut off concludes nothing. At
+// each such boundary it notes what the state expects of each key (rollcall.go).
+//
+// These invariants hold:
+//
+//   - A key counts as signed only by a decision that allowed it. A watermark is no signature.
+//   - A key counts as missed only if the ledger has read all entries of the epoch, and the key had
+//     to attest both at its start and at its end.
+//   - Nothing that applies the log waits for the ledger.
+package epochs
+
+import (
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Kept is the number of epochs that are remembered.
+const Kept = 64
+
+// Clock is the time of a beacon chain.
+type Clock struct {
+	Genesis time.Time
+	Epoch   time.Duration
+}
+
+// At returns the epoch of a time. It is -1 before genesis.
+func (c Clock) At(t time.Time) int64 {
+	if t.Before(c.Genesis) {
+		return -1
+	}
+	return int64(t.Sub(c.Genesis) / c.Epoch)
+}
+
+// Start returns when an epoch begins.
+func (c Clock) Start(epoch int64) time.Time { return c.Genesis.Add(time.Duration(epoch) * c.Epoch) }
+
+// Holder names a row: a shared pool, or a pod with keys of its own.
+type Holder struct {
+	Pool, Namespace, Pod string
+}
+
+// Ledger is one node's memory of the latest epochs. A nil Ledger knows nothing.
+type Ledger struct {
+	clock Clock
+	queue queue
+
+	mu sync.Mutex
+	// view is the state after the last entry that was read, and logTime is that entry's time.
+	view    *fsm.View
+	logTime time.Time
+	// current is the epoch of logTime. All rings hold it and the epochs before it.
+	current int64
+	// whole has the epochs of which every entry was read. None before wholeFrom can become so.
+	whole     Set
+	wholeFrom int64
+	// keys is indexed by the keys' ordinals.
+	keys []key
+	rows map[Holder]*row
+	// early has the signatures for the epoch after current, for which the rings have no room yet.
+	early []signature
+}
+
+// Set is a ring with one bit for each of the latest epochs.
+type Set uint64
+
+func bit(epoch int64) Set { return 1 << place(epoch) }
+
+func place(epoch int64) int64 { return epoch & (Kept - 1) }
+
+func (s Set) has(epoch int64) bool { return s&bit(epoch) != 0 }
+
+type key struct {
+	signed, missed, paused, proposed Set
+	// nextBlock is the slot after the last block, by which a repeated decision is recognized.
+	nextBlock uint64
+	// standing dates from the start of the current epoch.
+	standing
+}
+
+type row struct {
+	counts [Kept]counts
+}
+
+// counts are the numbers of a row's keys in one epoch.
+type counts struct {
+	signed, missed, paused, blocks int32
+	// unsure counts the keys without a signature that may have had to attest.
+	unsure int32
+	// keys counts those that the row had at the epoch's end, and stopped those that were paused.
+	keys, stopped int32
+}
+
+// signature is an allowed attestation, or an allowed block of a slot.
+type signature struct {
+	ordinal uint32
+	by      Holder
+	epoch   int64
+	isBlock bool
+	slot    uint64
+}
+
+// New returns an empty ledger.
+func New(clock Clock) *Ledger {
+	return &Ledger{clock: clock, rows: make(map[Holder]*row)}
+}
+
+// read adds a log entry. The argument now limits the entry's time, because a leader whose clock is
+// ahead must not end epochs that can still get their votes.
+func (l *Ledger) read(e entry, now time.Time) {
+	var batch fsmpb.Batch
+	if proto.Unmarshal(e.data, &batch) != nil || len(batch.GetCommands()) != len(e.results) {
+		return // The next entry finds a gap.
+	}
+	at := timeOf(&batch, now)
+	epoch := l.clock.At(at)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.view == nil, l.current > l.clock.At(now)+1, epoch < l.clock.At(now)-Kept:
+		l.beginAnew(e.before, epoch)
+	case l.view.Meta().GetAppliedIndex() != e.before.Meta().GetAppliedIndex():
+		l.skipTo(e.before, epoch)
+	}
+	l.advance(epoch)
+	if at.After(l.logTime) {
+		l.logTime = at
+	}
+	l.setView(e.after)
+	for i, c := range batch.GetCommands() {
+		if decisions, decided := e.results[i].Value.(fsm.SignatureDecisions); decided {
+			l.readDecisions(c.GetDecideSignatures(), decisions)
+		}
+	}
+}
+
+func timeOf(batch *fsmpb.Batch, now time.Time) time.Time {
+	var ms int64
+	for _, c := range batch.GetCommands() {
+		ms = max(ms, c.GetWallMs())
+	}
+	return time.UnixMilli(min(ms, now.UnixMilli()))
+}
+
+// beginAnew forgets everything. That is for the first entry, for entries that are too old to be
+// shown, and for a clock that was set back.
+func (l *Ledger) beginAnew(view *fsm.View, epoch int64) {
+	l.view = view
+	l.logTime = time.Time{}
+	l.current = epoch
+	l.whole = 0
+	l.wholeFrom = epoch + 1
+	l.keys = nil
+	l.early = nil
+	clear(l.rows)
+}
+
+// skipTo continues after entries that were not read, such as those that a snapshot has replaced.
+func (l *Ledger) skipTo(view *fsm.View, epoch int64) {
+	if l.awaitsLateVotes(l.current - 1) {
+		l.whole &^= bit(l.current - 1)
+	}
+	l.distrustUntil(max(epoch, l.current))
+	l.setView(view)
+}
+
+func (l *Ledger) distrustUntil(epoch int64) {
+	l.whole &^= bit(l.current)
+	l.wholeFrom = max(l.wholeFrom, epoch+1)
+}
+
+// setView forgets the keys after a restore, because that can give their ordinals to other keys.
+func (l *Ledger) setView(view *fsm.View) {
+	old := l.view.Meta()
+	next := view.Meta()
+	restored := old.GetRestore().GetNumber() != next.GetRestore().GetNumber()
+	if restored || old.GetClusterId() != next.GetClusterId() {
+		l.keys = nil
+		l.early = nil
+		l.distrustUntil(l.current)
+	}
+	l.view = view
+}
+
+func (l *Ledger) readDecisions(c *fsmpb.DecideSignatures, decisions fsm.SignatureDecisions) {
+	for _, r := range c.GetRequests() {
+		s := signature{isBlock: r.GetBlock() != nil, slot: r.GetBlock().GetSlot()}
+		s.epoch = int64(max(s.slot, r.GetAttestationSlot()) / c.GetSlotsPerEpoch()) //nolint:gosec // fsm limits it
+		for _, signer := range r.GetSigners() {
+			for _, pubkey := range signer.GetPubkeys() {
+				if decisions[0] == nil {
+					l.addFor(signer.GetPod(), l.view.Key(pubkey), s)
+				}
+				decisions = decisions[1:]
+			}
+		}
+	}
+}
+
+func (l *Ledger) addFor(pod *fsmpb.Pod, k *fsmpb.Key, s signature) {
+	if k == nil {
+		return // The same entry has ended with a restore.
+	}
+	s.ordinal = k.GetOrdinal()
+	s.by = holderOf(l.view, k, pod)
+	l.add(s)
+}
+
+// holderOf returns the row for a pod that uses a key through the remote signer.
+func holderOf(view *fsm.View, k *fsmpb.Key, pod *fsmpb.Pod) Holder {
+	h := Holder{Pool: view.PoolOf(k)}
+	isOwn := pod != nil && pod.GetUid() == k.GetHolder().GetUid()
+	if isOwn || view.PoolByID(fsm.PoolID(k)).GetSettings().GetCopies() == 0 {
+		h.Namespace = pod.GetNamespace()
+		h.Pod = pod.GetName()
+	}
+	return h
+}
+
+func (l *Ledger) add(s signature) {
+	switch {
+	case s.epoch < l.current-1: // No block can include it any more.
+	case s.epoch > l.current+1: // This node's clock is behind.
+		l.distrustUntil(s.epoch)
+	case s.epoch > l.current:
+		l.early = append(l.early, s)
+	case s.isBlock:
+		l.addBlock(l.key(s.ordinal), s)
+	default:
+		l.addAttestation(l.key(s.ordinal), s)
+	}
+}
+
+func (l *Ledger) addBlock(k *key, s signature) {
+	if s.slot < k.nextBlock {
+		return
+	}
+	k.nextBlock = s.slot + 1
+	k.proposed |= bit(s.epoch)
+	l.row(s.by).counts[place(s.epoch)].blocks++
+}
+
+func (l *Ledger) addAttestation(k *key, s signature) {
+	if k.signed.has(s.epoch) {
+		return
+	}
+	k.signed |= bit(s.epoch)
+	l.row(s.by).counts[place(s.epoch)].signed++
+	if s.epoch < l.current {
+		k.withdrawVerdict(s.epoch)
+	}
+}
+
+func (l *Ledger) key(ordinal uint32) *key {
+	if lacking := int(ordinal) + 1 - len(l.keys); lacking > 0 {
+		l.keys = append(l.keys, make([]key, lacking)...)
+	}
+	return &l.keys[ordinal]
+}
+
+func (l *Ledger) row(h Holder) *row {
+	if l.rows[h] == nil {
+		l.rows[h] = new(row)
+	}
+	return l.rows[h]
+}

@@ -1,0 +1,75 @@
+package epochs
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+const (
+	// queueBytes limits the entries that wait. Each also keeps an old state in memory, and so counts
+	// entryBytes more than its length.
+	queueBytes = 8 << 20
+	entryBytes = 512
+	// readEvery lets entries gather, so that applying one wakes no goroutine.
+	readEvery = 100 * time.Millisecond
+)
+
+// entry is an applied log entry, with the states around it.
+type entry struct {
+	data          []byte
+	results       []fsm.Result
+	before, after *fsm.View
+}
+
+type queue struct {
+	mu      sync.Mutex
+	entries []entry
+	bytes   int
+}
+
+// Observe queues a log entry that was just applied, and does not wait. If the queue is full, the
+// entry is dropped, and its epoch is not known.
+func (l *Ledger) Observe(data []byte, results []fsm.Result, before, after *fsm.View) {
+	q := &l.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.bytes < queueBytes {
+		q.bytes += len(data) + entryBytes
+		q.entries = append(q.entries, entry{data, results, before, after})
+	}
+}
+
+// Run reads the queued entries until the context ends.
+func (l *Ledger) Run(ctx context.Context) {
+	tick := time.NewTicker(readEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			l.Drain(time.Now)
+		}
+	}
+}
+
+// Drain reads the queued entries. It must not be called while [Ledger.Run] runs.
+func (l *Ledger) Drain(now func() time.Time) {
+	entries := l.queue.take()
+	for i, e := range entries {
+		l.read(e, now())
+		entries[i] = entry{}
+	}
+}
+
+func (q *queue) take() []entry {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	entries := q.entries
+	q.entries = nil
+	q.bytes = 0
+	return entries
+}

@@ -1,0 +1,220 @@
+package epochs
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// duty says whether a key has to attest through the remote signer.
+type duty uint8
+
+const (
+	// noDuty is for a key that waits for its activation, exits, or signs without the cluster.
+	noDuty duty = iota
+	// possibleDuty is for a key that seems to be active, but has not signed since others could.
+	possibleDuty
+	knownDuty
+)
+
+// standing is what the state says about a key at the boundary between two epochs.
+type standing struct {
+	// row is nil unless a pod or a shared pool has the key at the remote signer.
+	row      *row
+	duty     duty
+	isPaused bool
+	// blamed is the count of row to which the key was added for the epoch that has just ended.
+	blamed blame
+}
+
+type blame uint8
+
+const (
+	notBlamed blame = iota
+	asUnsure
+	asMissed
+	asPaused
+)
+
+func (c *counts) add(b blame, n int32) {
+	switch b {
+	case notBlamed:
+	case asUnsure:
+		c.unsure += n
+	case asMissed:
+		c.missed += n
+	case asPaused:
+		c.paused += n
+	}
+}
+
+// advance ends all epochs before the given one. The view is still that of the boundary, because
+// only entries change the state.
+func (l *Ledger) advance(epoch int64) {
+	if epoch <= l.current {
+		return
+	}
+	standings := l.callRoll()
+	l.current = max(l.current, epoch-Kept-1)
+	for l.current < epoch {
+		for i := range l.keys {
+			l.keys[i].endEpoch(l.current, standings[i])
+		}
+		l.beginEpoch()
+	}
+	maps.DeleteFunc(l.rows, func(_ Holder, r *row) bool { return *r == row{} })
+}
+
+func (l *Ledger) beginEpoch() {
+	l.current++
+	next := bit(l.current)
+	l.whole &^= next
+	if l.current >= l.wholeFrom {
+		l.whole |= next
+	}
+	for i := range l.keys {
+		k := &l.keys[i]
+		k.signed &^= next
+		k.missed &^= next
+		k.paused &^= next
+		k.proposed &^= next
+	}
+	for _, r := range l.rows {
+		r.counts[place(l.current)] = counts{}
+	}
+	early := l.early
+	l.early = nil
+	for _, s := range early {
+		l.add(s)
+	}
+}
+
+// endEpoch judges the key by its standings at the start and at the end of an epoch.
+func (k *key) endEpoch(epoch int64, end standing) {
+	start := k.standing
+	k.standing = end
+	isPaused := start.isPaused || end.isPaused
+	verdict := notBlamed
+	switch {
+	case k.signed.has(epoch), end.duty == noDuty:
+	case start.duty != knownDuty, end.duty != knownDuty:
+		verdict = asUnsure
+	case isPaused:
+		verdict = asPaused
+	default:
+		verdict = asMissed
+		k.missed |= bit(epoch)
+	}
+	if isPaused {
+		k.paused |= bit(epoch)
+	}
+	if verdict != notBlamed && start.row != end.row {
+		// The ledger does not know which of the two had the key in its slot.
+		verdict = asUnsure
+		if start.row != nil {
+			start.row.counts[place(epoch)].unsure++
+		}
+	}
+	if end.row == nil {
+		return
+	}
+	c := &end.row.counts[place(epoch)]
+	c.keys++
+	if isPaused {
+		c.stopped++
+	}
+	c.add(verdict, 1)
+	k.blamed = verdict
+}
+
+// withdrawVerdict corrects the epoch that has just ended, for a signature that came late.
+func (k *key) withdrawVerdict(epoch int64) {
+	k.missed &^= bit(epoch)
+	if k.row != nil {
+		k.row.counts[place(epoch)].add(k.blamed, -1)
+	}
+}
+
+// callRoll returns the standing of each element of l.keys.
+func (l *Ledger) callRoll() []standing {
+	standings := make([]standing, len(l.keys))
+	places := make(map[placeID]keyPlace)
+	for k := range l.view.Keys(nil) {
+		id := placeID{
+			pool: fsm.PoolID(k), state: k.GetState(),
+			namespace: k.GetHolder().GetNamespace(), pod: k.GetHolder().GetName(),
+		}
+		p, known := places[id]
+		if !known {
+			p = l.placeOf(k)
+			places[id] = p
+		}
+		if p.isOutside {
+			continue
+		}
+		l.key(k.GetOrdinal())
+		standings = append(standings, make([]standing, len(l.keys)-len(standings))...)
+		standings[k.GetOrdinal()] = standing{
+			row: p.row, duty: l.dutyOf(k), isPaused: p.isPaused || k.GetPaused(),
+		}
+	}
+	return standings
+}
+
+// placeID is equal for keys that have the same [keyPlace].
+type placeID struct {
+	pool           uint32
+	state          fsmpb.KeyState
+	namespace, pod string
+}
+
+type keyPlace struct {
+	row      *row
+	isPaused bool
+	// isOutside means that the key can sign without the cluster, or is retired.
+	isOutside bool
+}
+
+func (l *Ledger) placeOf(k *fsmpb.Key) keyPlace {
+	pod := k.GetHolder()
+	hasKeystore := pod != nil && !l.view.Allocation(pod.GetNamespace(), pod.GetName()).GetRemote()
+	switch {
+	case hasKeystore, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+		return keyPlace{isOutside: true}
+	case pod == nil && k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED:
+		return keyPlace{}
+	}
+	h := holderOf(l.view, k, pod)
+	isPaused := l.view.FirstPause(fsm.TargetsOfPod(pod, h.Pool)) != nil
+	if h.Pod == "" {
+		isPaused = isPaused || allPodsPaused(l.view, fsm.PoolID(k))
+	}
+	return keyPlace{row: l.row(h), isPaused: isPaused}
+}
+
+func allPodsPaused(view *fsm.View, pool uint32) (paused bool) {
+	for m := range view.PoolPods(pool) {
+		paused = view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(pool))) != nil
+		if !paused {
+			return false
+		}
+	}
+	return paused
+}
+
+func (l *Ledger) dutyOf(k *fsmpb.Key) duty {
+	if fsm.HasExitEpoch(k) || l.view.SubmittedExit(k.GetPubkey()) != nil {
+		return noDuty
+	}
+	h := l.view.SigningHistory(k.GetPubkey())
+	hasSigned := len(h.GetAttestation().GetSigningRoot()) > 0
+	switch {
+	case hasSigned && !h.GetUnknown():
+		return knownDuty
+	case hasSigned, strings.HasPrefix(k.GetValidatorStatus(), "active"):
+		return possibleDuty
+	}
+	return noDuty
+}
