@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/epochs"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -46,6 +47,9 @@ type Config struct {
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
 	Genesis time.Time
 	Epoch   time.Duration
+	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the chain.
+	Epochs    *epochs.Ledger
+	KeyEpochs KeyEpochs
 	// Gloas is the published time of that fork on a public network. An outdated beacon node does not know it.
 	Gloas time.Time
 }
@@ -133,6 +137,7 @@ func (s *Service) Routes() []httpserver.Route {
 		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers.WithSessions(), httpserver.LocalState, attention),
 		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers.WithSessions(), httpserver.LocalState, overview),
 		httpserver.NewRoute(http.MethodGet, "/v1/health", readers.WithSessions(), httpserver.LocalState, s.listHealth, filterParams...),
+		s.gridRoute(readers.WithSessions()),
 	}
 }
 
@@ -215,6 +220,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)
+	o.Grid = s.Grid(c, Filter{}, overviewRows)
 	o.Notes = last.poolNotes(o.Keys.Pools)
 	if o.Keys.Pods > 0 {
 		o.Notes = append(o.Notes, last.gloasNotes(view, &c)...)

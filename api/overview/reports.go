@@ -123,6 +123,7 @@ type Reports struct {
 	uses    func() access.Uses
 	members http.RoundTripper
 	last    atomic.Pointer[map[string]received]
+	chain   atomic.Pointer[chainEpochs]
 	oneWay  oneWayLinks
 	// collected is called each time that all members have been asked for their reports.
 	collected func()
@@ -211,6 +212,7 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 		all[p.ID] = answers[i]
 	}
 	r.oneWay.noteAnswers(status.Peers, all)
+	r.rememberChain(all)
 	r.last.Store(&all)
 }
 

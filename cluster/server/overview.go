@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -29,6 +30,8 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 			r.WithoutExecution = !d.Configured()
 			return r
 		}, c.members),
+		Epochs:      c.ledger,
+		KeyEpochs:   func(index uint64) beacon.RecentDuties { return c.watcher.Recent(index) },
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),
 	}
@@ -42,9 +45,10 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 // memberHandlers returns the handlers for requests from other members, except for the requests about membership.
 func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
-		overview.ReportPath: c.overview.Reports,
-		node.FreshnessPath:  c.freshness,
-		node.WallClockPath:  c.node.WallClock(),
+		overview.ReportPath:    c.overview.Reports,
+		overview.KeyEpochsPath: c.overview.KeyEpochs,
+		node.FreshnessPath:     c.freshness,
+		node.WallClockPath:     c.node.WallClock(),
 		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// c.api does not exist yet when this handler is created, so it is read at each request.
 			c.api.ServeForwarded(w, r)

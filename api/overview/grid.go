@@ -1,0 +1,193 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/epochs"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// These are the numbers of rows on the overview, and in an answer of the API.
+const (
+	overviewRows = 12
+	defaultRows  = 100
+	maxRows      = 1000
+)
+
+func (s *Service) gridRoute(readers httpserver.Access) httpserver.Route {
+	return httpserver.NewRoute(http.MethodGet, "/v1/epochs", readers, httpserver.LocalState,
+		s.getGrid, append([]string{"limit"}, filterParams...)...)
+}
+
+func (s *Service) getGrid(c *httpserver.Call) (httpserver.Answer, error) {
+	f, err := filterOf(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	limit, err := c.Limit()
+	switch {
+	case !c.Query.Has("limit"):
+		limit = defaultRows
+	case err != nil, limit > maxRows:
+		return httpserver.Answer{}, problem.BadField("limit",
+			"%s is not a number between 1 and %d", problem.Quote(c.Query.Get("limit")), maxRows)
+	}
+	return httpserver.OK(s.Grid(c.Caller, f, limit)), nil
+}
+
+// Grid returns the duties of the latest epochs that the caller can see, with the worst rows first.
+// A limit of 0 returns all rows.
+func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
+	clock := epochs.Clock{Genesis: s.cfg.Genesis, Epoch: s.cfg.Epoch}
+	now := time.Now()
+	if clock.Epoch == 0 || now.Before(clock.Genesis) {
+		return wire.EpochGrid{}
+	}
+	present := clock.At(now)
+	w := window{
+		Service: s, view: s.node.View(), clock: clock, now: now,
+		first: max(0, present+1-epochs.Kept), present: present, chain: s.cfg.Reports.chainEpochs(),
+	}
+	var rows []wire.EpochRow
+	for _, o := range s.rowObjects(c, f) {
+		row := wire.EpochRow{Object: o}
+		if o.Kind == wire.ObjectKindKey {
+			row.Cells = w.cellsOfKey(&c, w.view.Key(f.Key))
+		} else {
+			row.Cells = w.cellsOfRow(holderOfObject(o))
+		}
+		if o.Keys > 0 || slices.ContainsFunc(row.Cells, isJudged) {
+			rows = append(rows, row)
+		}
+	}
+	if len(rows) == 0 {
+		return wire.EpochGrid{}
+	}
+	grid := wire.EpochGrid{
+		FirstEpoch: w.first, Start: clock.Start(w.first).UTC(), TotalRows: len(rows),
+		EpochSeconds: int64(clock.Epoch / time.Second),
+	}
+	grid.Leaders = s.leaderSpans(grid.Start, now)
+	slices.SortStableFunc(rows, worstRowFirst)
+	grid.Rows = rows[:min(len(rows), cmp.Or(limit, len(rows)))]
+	for i := range grid.Rows {
+		describeRow(&grid.Rows[i], w.first)
+	}
+	return grid
+}
+
+// rowObjects returns what can have a row. A pod of a shared pool stands for its pool, because its
+// twin's votes would make it look healthy.
+func (s *Service) rowObjects(c access.Caller, f Filter) (list []wire.ObjectHealth) {
+	hasRow := make(map[string]bool)
+	for _, o := range s.Health(c, f) {
+		pool := holderOfObject(o).Pool
+		isPool := o.Kind == wire.ObjectKindPool
+		switch {
+		case o.Kind == wire.ObjectKindKey, !isPool && !o.Shared:
+			list = append(list, o)
+		case !o.Shared, hasRow[pool], !c.HasPool(pool):
+		case isPool:
+			hasRow[pool] = true
+			list = append(list, o)
+		default:
+			hasRow[pool] = true
+			ofPool := s.Health(c, Filter{Pool: pool})
+			list = append(list, ofPool[:min(1, len(ofPool))]...)
+		}
+	}
+	return list
+}
+
+func holderOfObject(o wire.ObjectHealth) epochs.Holder {
+	if o.Kind == wire.ObjectKindPool {
+		return epochs.Holder{Pool: o.Name}
+	}
+	return epochs.Holder{Pool: cmp.Or(o.Pool, fsm.DefaultPool), Namespace: o.Namespace, Pod: o.Name}
+}
+
+// worstRowFirst orders rows by their health, and then by how recently they have missed a duty.
+func worstRowFirst(a, b wire.EpochRow) int {
+	return cmp.Or(
+		cmp.Compare(a.Object.Health.State.Rank(), b.Object.Health.State.Rank()),
+		cmp.Compare(lastLoss(b.Cells), lastLoss(a.Cells)),
+	)
+}
+
+// lastLoss returns the index of the last cell with a missed duty, or -1.
+func lastLoss(cells []wire.EpochCell) int {
+	for i, c := range slices.Backward(cells) {
+		if c.State == wire.EpochStateMissed || c.State == wire.EpochStatePartly || c.LostBlocks > 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+func isJudged(c wire.EpochCell) bool {
+	return c.State != wire.EpochStateUnknown && c.State != wire.EpochStateRunning
+}
+
+// describeRow fills in the row's source and its sentence.
+func describeRow(r *wire.EpochRow, first int64) {
+	byState := make(map[wire.EpochState]int)
+	var blocks, lost int
+	for _, c := range r.Cells {
+		byState[c.State]++
+		blocks += c.Blocks
+		lost += c.LostBlocks
+		if r.Source != wire.EpochSourceChain {
+			r.Source = cmp.Or(c.Source, r.Source)
+		}
+	}
+	var parts []string
+	add := func(state wire.EpochState, words string) {
+		if n := byState[state]; n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, words))
+		}
+	}
+	add(wire.EpochStateDone, "done")
+	add(wire.EpochStatePartly, "partly done")
+	add(wire.EpochStateMissed, "missed")
+	add(wire.EpochStatePaused, "paused")
+	add(wire.EpochStateRunning, "running")
+	add(wire.EpochStateUnknown, "not known")
+	r.Summary = "Last " + format.Plural(len(r.Cells), "epoch") + ": " + strings.Join(parts, ", ") + "."
+	if blocks+lost > 0 {
+		r.Summary += fmt.Sprintf(" Blocks: %d proposed, %d lost.", blocks, lost)
+	}
+	if i := lastLoss(r.Cells); i >= 0 {
+		r.Summary += fmt.Sprintf(" A duty was last missed in epoch %d.", first+int64(i))
+	}
+}
+
+// leaderSpans returns the leaders since a time, the oldest first. The first can have begun earlier.
+func (s *Service) leaderSpans(from, now time.Time) (spans []wire.LeaderSpan) {
+	for _, l := range s.snapshot(time.Second).cluster.Leaders {
+		spans = append(spans, wire.LeaderSpan{Name: l.Name, Since: l.Since})
+		if !l.Since.After(from) {
+			break
+		}
+	}
+	slices.Reverse(spans)
+	spans = slices.CompactFunc(spans, func(a, b wire.LeaderSpan) bool { return a.Name == b.Name })
+	status := s.node.Status()
+	if status.LeaderID != "" || len(spans) == 0 {
+		return spans
+	}
+	lost := now.Add(-max(0, status.LastContact)).UTC()
+	if last := spans[len(spans)-1].Since; lost.Before(last) {
+		lost = last
+	}
+	return append(spans, wire.LeaderSpan{Since: lost})
+}

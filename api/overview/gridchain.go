@@ -1,0 +1,174 @@
+package overview
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/epochs"
+)
+
+// chainEpochs has what the leaders' latest summaries say about each pool and pod, by epoch. It is
+// replaced, and never modified.
+type chainEpochs map[int64]map[epochs.Holder]chainResult
+
+// chainResult is what the chain has recorded of some keys in one epoch.
+type chainResult struct {
+	attested, missed, blocks, lostBlocks int32
+}
+
+// rememberChain keeps the summaries of all members, since a former leader can have an epoch that
+// this node has not seen.
+func (r *Reports) rememberChain(reports map[string]received) {
+	for _, report := range reports {
+		s := report.Chain
+		if s == nil || s.Epoch == 0 {
+			continue
+		}
+		epoch := httpserver.Int(s.Epoch)
+		if known := r.chainEpochs(); known[epoch] == nil {
+			r.chain.Store(new(known.with(epoch, s)))
+		}
+	}
+}
+
+func (r *Reports) chainEpochs() chainEpochs {
+	if r == nil || r.chain.Load() == nil {
+		return nil
+	}
+	return *r.chain.Load()
+}
+
+func (c chainEpochs) with(epoch int64, s *beacon.Summary) chainEpochs {
+	results := make(map[epochs.Holder]chainResult)
+	for _, g := range s.Pods {
+		if g.Pod != "" {
+			results[epochs.Holder(g.Holder)] = resultOfGroup(g)
+		}
+	}
+	for _, g := range s.Pools {
+		results[epochs.Holder{Pool: g.Pool}] = resultOfGroup(g)
+	}
+	next := chainEpochs{epoch: results}
+	maps.Copy(next, c)
+	maps.DeleteFunc(next, func(e int64, _ map[epochs.Holder]chainResult) bool {
+		return e <= epoch-epochs.Kept
+	})
+	return next
+}
+
+//nolint:gosec // they count keys
+func resultOfGroup(g beacon.Group) chainResult {
+	return chainResult{
+		attested: int32(g.Attested), missed: int32(g.MissedAttestations),
+		blocks: int32(g.Proposed), lostBlocks: int32(g.MissedProposals),
+	}
+}
+
+// ofEach returns what a pod's result says about each of its keys: nothing, unless all fared alike.
+func (r chainResult) ofEach(keys int) chainResult {
+	switch {
+	case r.missed == 0 && int(r.attested) >= keys:
+		return chainResult{attested: 1}
+	case r.attested == 0 && int(r.missed) >= keys:
+		return chainResult{missed: 1}
+	}
+	return chainResult{}
+}
+
+// override replaces what was signed. Only the ledger knows that all keys were paused.
+func (r chainResult) override(cell *wire.EpochCell) {
+	attested := int(r.attested)
+	expected := attested + int(r.missed)
+	if expected == 0 {
+		return
+	}
+	state := wire.EpochState(epochs.Judge(attested, expected))
+	if attested == 0 && cell.State == wire.EpochStatePaused {
+		state = wire.EpochStatePaused
+	}
+	*cell = wire.EpochCell{
+		State: state, Source: wire.EpochSourceChain, Attested: attested, Expected: expected,
+		Blocks: int(r.blocks), LostBlocks: int(r.lostBlocks),
+	}
+}
+
+// KeyEpochsPath is the URL path on the Raft port where the leader tells a validator's results.
+const KeyEpochsPath = "/peer/v1/key-epochs"
+
+const (
+	// keyEpochsTimeout is short, because a page waits, and can do without the answer.
+	keyEpochsTimeout  = 500 * time.Millisecond
+	maxKeyEpochsBytes = 1 << 10
+)
+
+// KeyEpochs returns the latest results of the validator with an index, as this node has read them
+// from the chain.
+type KeyEpochs func(index uint64) beacon.RecentDuties
+
+// ServeHTTP answers another member.
+func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	index, err := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
+	if err != nil {
+		http.Error(w, "expected the index of a validator", http.StatusBadRequest)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(f(index)) //nolint:errchkjson // the member disconnected
+}
+
+// keyOnChain asks the leader. It returns no results if that fails, as with a leader of 0.9.0.
+func (w *window) keyOnChain(k *fsmpb.Key) beacon.RecentDuties {
+	if len(w.chain) == 0 || k.GetValidatorStatus() == "" {
+		return beacon.RecentDuties{}
+	}
+	status := w.node.Status()
+	if status.IsLeader && w.cfg.KeyEpochs != nil {
+		return w.cfg.KeyEpochs(k.GetValidatorIndex())
+	}
+	for _, p := range status.Peers {
+		if p.ID == status.LeaderID && !status.IsLeader {
+			return w.cfg.Reports.askForKey(p.Raft, k.GetValidatorIndex())
+		}
+	}
+	return beacon.RecentDuties{}
+}
+
+func (r *Reports) askForKey(address string, index uint64) (d beacon.RecentDuties) {
+	ctx, cancel := context.WithTimeout(context.Background(), keyEpochsTimeout)
+	defer cancel()
+	url := "http://" + address + KeyEpochsPath + "?index=" + strconv.FormatUint(index, 10)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	if err != nil {
+		return d
+	}
+	answer, err := r.members.RoundTrip(request)
+	if err != nil {
+		return d
+	}
+	defer answer.Body.Close()
+	body := io.LimitReader(answer.Body, maxKeyEpochsBytes)
+	if answer.StatusCode != http.StatusOK || json.NewDecoder(body).Decode(&d) != nil {
+		return beacon.RecentDuties{}
+	}
+	return d
+}
+
+func resultOfKey(d beacon.RecentDuties, epoch int64) chainResult {
+	ago := httpserver.Int(d.Epoch) - epoch
+	if ago < 0 {
+		return chainResult{}
+	}
+	in := func(set uint64) int32 { return int32(set >> ago & 1) } //nolint:gosec // one bit
+	return chainResult{
+		attested: in(d.Attested), missed: in(d.Missed),
+		blocks: in(d.Proposed), lostBlocks: in(d.MissedBlocks),
+	}
+}
