@@ -52,5 +52,5 @@ func (s *Service) submitDialog(c *httpserver.Call) (httpserver.Answer, error) {
 	if strings.Contains(d.Back, "?") {
 		separator = "&"
 	}
-	return seeOther(d.Back + separator + "done=" + c.Param("action")), err
+	return seeOther(d.Back + separator + "done=" + url.QueryEscape(d.Outcome())), err
 }

@@ -42,6 +42,9 @@ type Dialog struct {
 	Back string
 
 	run func(form url.Values) error
+	// outcome selects one of the [confirmations], and object is what it names. They begin as the
+	// request's action and object, and run can change them.
+	outcome, object string
 }
 
 // Choice is a radio button.
@@ -66,17 +69,17 @@ var actions = map[string]struct {
 	who          access.Rule
 	wholeCluster bool
 	// back is for dialogs that do not lead back to the page of their key or pod.
-	back, done string
+	back string
 }{
-	"release":  {release, access.Changers, false, "", "The keys were released."},
-	"withdraw": {withdraw, access.Changers, false, "", "The request was withdrawn."},
-	"retire":   {retire, access.Changers, true, "", "The key was retired."},
-	"resume":   {resume, access.Changers, true, "/ui/deposits", "Deposits were resumed."},
-	"pause":    {pause, access.Changers, false, "/ui/overview", "The remote signer was paused."},
-	"unpause":  {unpause, access.Changers, false, "/ui/overview", "The pause was ended."},
-	"update":   {update, access.Changers, false, "/ui/clouds", "The logical cloud is being updated."},
-	"transfer": {transfer, access.Admins, true, "/ui/cluster", "Leadership was transferred."},
-	"restore":  {restore, access.Admins, true, "/ui/cluster", "The restore was confirmed."},
+	"release":  {release, access.Changers, false, ""},
+	"withdraw": {withdraw, access.Changers, false, ""},
+	"retire":   {retire, access.Changers, true, ""},
+	"resume":   {resume, access.Changers, true, "/ui/deposits"},
+	"pause":    {pause, access.Changers, false, "/ui/overview"},
+	"unpause":  {unpause, access.Changers, false, "/ui/overview"},
+	"update":   {update, access.Changers, false, "/ui/clouds"},
+	"transfer": {transfer, access.Admins, true, "/ui/cluster"},
+	"restore":  {restore, access.Admins, true, "/ui/cluster"},
 }
 
 // Offered reports whether the page shows the action to the caller. That depends on the caller's role and limits.
@@ -84,9 +87,6 @@ func Offered(name string, c access.Caller) bool {
 	a := actions[name]
 	return slices.Contains(a.who.Roles, c.Role) && (!a.wholeCluster || !c.Limited())
 }
-
-// Done returns the message that is shown after an action, or "" for an unknown action.
-func Done(name string) string { return actions[name].done }
 
 // Open returns the dialog for an action, based on the present state.
 func Open(name string, r Request) (*Dialog, error) {
@@ -102,6 +102,8 @@ func Open(name string, r Request) (*Dialog, error) {
 		return nil, err
 	}
 	d.Back = cmp.Or(d.Back, a.back)
+	d.outcome = name
+	d.object = cmp.Or(d.object, r.Object)
 	return d, nil
 }
 

@@ -1,6 +1,7 @@
 package action
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -15,9 +16,10 @@ func transfer(r Request) (*Dialog, error) {
 	d := &Dialog{
 		Title: "Transfer leadership", Button: "Transfer leadership", Seen: r.Cluster.Leader,
 		Text: "Changes and signatures pause briefly. Pending deposits continue.",
-		run: func(form url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/cluster/transfer", wire.Transfer{To: form.Get("choice")}, nil)
-		},
+	}
+	d.run = func(form url.Values) error {
+		d.object = cmp.Or(r.View.Member(form.Get("choice")).GetName(), form.Get("choice"))
+		return r.Invoke(http.MethodPost, "/v1/cluster/transfer", wire.Transfer{To: form.Get("choice")}, nil)
 	}
 	if r.Unused.Validators {
 		d.Text = "Changes pause briefly."
@@ -60,6 +62,7 @@ func restore(r Request) (*Dialog, error) {
 	const unknown = "The cluster does not know what happened after the backup. Once you confirm, "
 	d := &Dialog{
 		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10), Text: unknown + resumed + payments,
+		object: "number " + strconv.FormatInt(number, 10),
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
 			Text: "You confirm that this cluster's keystores are in use only in the pods that Assignments lists for them. " +

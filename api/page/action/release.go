@@ -47,6 +47,9 @@ func release(r Request) (*Dialog, error) {
 	}
 	d.run = func(form url.Values) error {
 		stopped := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == confirmed)
+		if d.Danger != nil && !stopped {
+			d.outcome = "quarantine"
+		}
 		return r.deleteAllocation(a.GetPod(), a.GetFence(), stopped)
 	}
 	return d, nil

@@ -24,7 +24,7 @@ func retire(r Request) (*Dialog, error) {
 	risks, force := retirementRisks(conditions.Recorded(r.View, k))
 	return &Dialog{
 		Title: "Retire key " + name[:10] + "…", Text: "The key is never assigned again.", Reason: true,
-		Seen: fmt.Sprint(k.GetState(), k.GetFence()), Back: address.Key(name),
+		Seen: fmt.Sprint(k.GetState(), k.GetFence()), Back: address.Key(name), object: name,
 		Danger: &Danger{
 			Title: "This does not exit the validator", Name: name[:10], Button: "Retire key",
 			Text: "Its stake stays deposited and shrinks while the validator does not run. Exit it first with keysteward keys exit." + risks,
