@@ -32,10 +32,7 @@ func (c *Client) RecentEvents(ctx context.Context, f EventFilter) ([]wire.Event,
 	if f.Limit != 0 {
 		query.Set("limit", strconv.Itoa(f.Limit))
 	}
-	type eventList struct {
-		Events []wire.Event `json:"events"`
-	}
-	list, err := doAs[eventList](ctx, c, call{method: http.MethodGet, path: "/v1/activity", query: query})
+	list, err := doAs[wire.EventList](ctx, c, call{method: http.MethodGet, path: "/v1/activity", query: query})
 	if err != nil {
 		return nil, fmt.Errorf("list events: %w", err)
 	}

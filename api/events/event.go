@@ -134,5 +134,8 @@ func eventOf(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) wi
 		e.By = authorOf(view, a)
 		e.Detail = detailOf(a)
 	}
+	r := record{a, hideDetail}
+	e.Summary = r.summary(view)
+	e.Note = r.note(e.Detail)
 	return e
 }

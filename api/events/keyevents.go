@@ -52,11 +52,14 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 		e := eventOf(view, history, group[0], false)
 		if restore, ok := audit.ParseRestore(group[0].GetDetail()); ok && e.Action == audit.ActionRestore {
 			e.Title = "Gap: backup restored"
+			e.Summary = e.Title
 			e.Detail = "The records since the backup of " + readableTime(restore.BackupTime) + " are lost. Other pods may have had the key."
 		}
 		if n := len(group); n > 1 {
 			e.Detail += fmt.Sprintf(" (%d times until %s)", n, timeOf(group[n-1]))
 		}
+		// The note keeps the UID, which alone says which pod of a name had the key.
+		e.Note = record{Audit: group[0]}.withoutCount(e.Detail)
 		answer.Events = append(answer.Events, e)
 	}
 	return answer

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/auditaction"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -19,8 +20,10 @@ type Filter struct {
 	// Before selects the events with a lower sequence number.
 	Before uint64
 	Area   wire.Area
-	// Search is a text that must occur in the title, action, object, detail or caller. Letter case is ignored.
+	// Search is a text that must occur in the summary, title, action, object, detail or caller. Letter case is ignored.
 	Search string
+	// Namespace selects the events of its pods. Pod narrows that to one pod.
+	Namespace, Pod string
 	// Limit is the maximum number of events to return. 0 means 100.
 	Limit int
 }
@@ -28,24 +31,65 @@ type Filter struct {
 // List returns the events that the caller can see, newest first. nextBefore is the Filter.Before for the next page, or 0 on
 // the last page.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
-	head := headOf(view)
-	search := strings.ToLower(f.Search)
-	for a := range newestFirst(view, min(head.seq+1, cmp.Or(f.Before, head.seq+1))) {
-		if area, _ := topicOf(a); f.Area != "" && area != f.Area {
-			continue
-		}
-		hide := hidesDetail(&caller, a)
-		found := search == "" || contains(search, a.GetAction(), a.GetObject(), titleOf(a)) ||
-			(!hide && contains(search, searchedDetail(a), authorOf(view, a)))
-		if !found || !sees(view, &caller, a) {
-			continue
-		}
+	history := headOf(view).history
+	for r := range selected(view, caller, f) {
 		if len(list) == cmp.Or(f.Limit, defaultLimit) {
-			return list, a.GetSeq() + 1
+			return list, r.GetSeq() + 1
 		}
-		list = append(list, eventOf(view, head.history, a, hide))
+		list = append(list, eventOf(view, history, r.Audit, r.hidden))
 	}
 	return list, 0
+}
+
+// selected iterates over the records that pass the filter and that the caller can see, newest first.
+func selected(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
+	end := headOf(view).seq + 1
+	search := strings.ToLower(f.Search)
+	return func(yield func(record) bool) {
+		for a := range newestFirst(view, min(end, cmp.Or(f.Before, end))) {
+			if area, _ := topicOf(a); (f.Area != "" && area != f.Area) || !f.hasPodOf(a) {
+				continue
+			}
+			r := record{a, hidesDetail(&caller, a)}
+			if r.mentions(view, search) && sees(view, &caller, a) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+func (f Filter) hasPodOf(a *fsmpb.Audit) bool {
+	if f.Namespace == "" {
+		return true
+	}
+	namespace, pod, _ := strings.Cut(podOf(a), "/")
+	return namespace == f.Namespace && (f.Pod == "" || pod == f.Pod)
+}
+
+// podOf returns NAMESPACE/NAME if the record is about a pod or its pause, and otherwise "".
+func podOf(a *fsmpb.Audit) string {
+	noun := auditaction.Named(a.GetAction()).Noun()
+	if _, who := topicOf(a); who == ofPod || noun == "allocation" {
+		return a.GetObject()
+	}
+	if noun != "signing" {
+		return ""
+	}
+	if t := fsm.ParseTarget(a.GetObject()); t.GetScope() == fsmpb.PauseTarget_SCOPE_POD {
+		return t.GetName()
+	}
+	return ""
+}
+
+func (r record) mentions(view *fsm.View, lowerCase string) bool {
+	if lowerCase == "" || contains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
+		return true
+	}
+	if !r.hidden && contains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
+		return true
+	}
+	// A summary has no key that the record lacks, so the frequent search for a key need not build it.
+	return !strings.HasPrefix(lowerCase, "0x") && contains(lowerCase, r.summary(view))
 }
 
 // newestFirst iterates backward over the records. It reads them in blocks, because the state can only iterate forward.

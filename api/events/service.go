@@ -48,6 +48,8 @@ func (s *Service) Routes() []httpserver.Route {
 	auditors := httpserver.Access{Rule: access.Admins}
 	return []httpserver.Route{
 		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(), httpserver.Reads, listKeyEvents),
+		httpserver.NewRoute(http.MethodGet, "/v1/activity", readers.WithSessions(), httpserver.LocalState, listRecent,
+			"namespace", "pod", "key", "limit"),
 		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.open, "after", "follow"),
 	}
 }

@@ -3,16 +3,20 @@ package page
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type activityList struct {
+	// Events are shown one by one, unless the list has folded rows.
 	Events []wire.Event
+	folded []events.Row
 	Next   uint64
 	// Records is the URL of the full audit records, starting at the oldest listed event. It is set for admins only.
 	Records string
@@ -25,6 +29,41 @@ type activityList struct {
 
 func (l activityList) NodeName(id string) string { return l.visit.NodeName(id) }
 
+// Rows returns the rows of the table.
+func (l activityList) Rows() []events.Row {
+	rows := slices.Clone(l.folded)
+	for _, e := range l.Events {
+		seq := uint64(e.Seq) //nolint:gosec // never negative
+		rows = append(rows, events.Row{Events: []wire.Event{e}, Count: 1, First: seq, By: e.By})
+	}
+	return rows
+}
+
+// Rest returns the address of the events that a row counts but does not list, or "" if it lists all.
+func (l activityList) Rest(row events.Row) string {
+	if row.Count == len(row.Events) {
+		return ""
+	}
+	return l.visit.Link("by", "event", "after", strconv.FormatInt(row.Events[len(row.Events)-1].Seq, 10))
+}
+
+// eventLine is an event whose summary is cut around the name of its pod, which becomes a link.
+type eventLine struct {
+	Before, Pod, Link, After, Note string
+	Warns                          bool
+}
+
+func (l activityList) Line(e wire.Event) eventLine {
+	gap := l.Key != "" && e.Action == audit.ActionRestore
+	line := eventLine{Before: e.Summary, Link: podLink(e.Area, e.Object), Note: e.Note, Warns: e.Refused != "" || gap}
+	if before, after, found := strings.Cut(e.Summary, e.Object); found && line.Link != "" {
+		line.Before = before
+		line.Pod = e.Object
+		line.After = after
+	}
+	return line
+}
+
 func (v *visit) activity() (any, error) {
 	before, err := v.position()
 	if err != nil {
@@ -35,11 +74,14 @@ func (v *visit) activity() (any, error) {
 		return v.keyHistory(k), nil
 	}
 	list := activityList{visit: v}
-	list.Events, list.Next = events.List(v.state, v.call.Caller, events.Filter{
-		Before: before, Area: wire.Area(v.Param("area")), Search: search, Limit: pageRows,
-	})
-	if n := len(list.Events); n > 0 && v.call.Caller.ReadsAudit() {
-		list.Records = fmt.Sprintf("/v1/audit?from=%d&limit=10000", list.Events[n-1].Seq)
+	filter := events.Filter{Before: before, Area: wire.Area(v.Param("area")), Search: search, Limit: pageRows}
+	if v.Param("by") == "event" {
+		list.Events, list.Next = events.List(v.state, v.call.Caller, filter)
+	} else {
+		list.folded, list.Next = events.Story(v.state, v.call.Caller, filter)
+	}
+	if rows := list.Rows(); len(rows) > 0 && v.call.Caller.ReadsAudit() {
+		list.Records = fmt.Sprintf("/v1/audit?from=%d&limit=10000", rows[len(rows)-1].First)
 	}
 	return list, nil
 }

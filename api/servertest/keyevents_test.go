@@ -41,7 +41,7 @@ func TestKeyLeadsToItsPodsAndGaps(t *testing.T) {
 		h.pageText("/ui/activity?q="+key, bearing(h.tokens[access.RoleAdmin])),
 	} {
 		for _, want := range []string{
-			"Keys generated", "default/former", "released without a check by ann, UID u-1", "default/present", "(3 times until ",
+			"The cluster generated", "default/former", "released without a check by ann, UID u-1", "default/present", "(3 times until ",
 			"Gap: backup restored", "with record 1.", "shared pool",
 		} {
 			require.Contains(t, text, want)

@@ -47,10 +47,10 @@ func TestKeyShowsThreePodsAcrossAKilledLeader(t *testing.T) {
 	c.leader(t, leader)
 	c.passKey(t, second, "third")
 	for _, pod := range []string{"first", "second", "third"} {
-		b.sees(fmt.Sprintf("Keys assigned default/%s 1 key, UID uid-%s", pod, pod))
+		b.sees(fmt.Sprintf("default/%s got 1 key UID uid-%s", pod, pod))
 	}
 	b.sees("released without a check", "The audit records begin")
-	require.Regexp(t, `Deposit signed[^\t]*\tleader n\d`, b.text())
+	require.Regexp(t, `was signed[^\t]*\tleader n\d`, b.text())
 	require.NotContains(t, b.text(), "unrelated")
 	b.check("key-history")
 	b.screen(375, "dark")

@@ -221,7 +221,9 @@ func (v *statusView) activity() {
 		if e.Refused != "" {
 			refused = "(refused: " + e.Refused + ")"
 		}
-		v.figure(label, joined(" ", e.At.Local().Format(time.TimeOnly), joined(": ", e.Title, v.memberName(e.Object)), refused))
+		// Servers before 0.10.0 send no summary.
+		summary := cmp.Or(e.Summary, joined(": ", e.Title, v.memberName(e.Object)))
+		v.figure(label, joined(" ", e.At.Local().Format(time.TimeOnly), summary, refused))
 		label = ""
 	}
 }

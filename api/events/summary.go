@@ -1,0 +1,135 @@
+package events
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/auditaction"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// record is an audit record as one caller may read it.
+type record struct {
+	*fsmpb.Audit
+
+	// hidden is the result of [hidesDetail].
+	hidden bool
+}
+
+func (r record) action() auditaction.Action { return auditaction.Named(r.GetAction()) }
+
+// detail is the only way in which sentences read the detail, so they cannot reveal a hidden one.
+func (r record) detail() string {
+	if r.hidden {
+		return ""
+	}
+	return r.GetDetail()
+}
+
+// sentence returns what happened, with marks in place of the record's parts.
+func (r record) sentence() string {
+	action := r.action()
+	if refusalOf(r.Audit) != "" {
+		if action == auditaction.KeySign {
+			return r.naming("A signature was refused", " for ")
+		}
+		return r.naming("The request "+action.Name()+" was rejected", " for ")
+	}
+	if action == auditaction.PoolPod {
+		// A UID can have any text, so the state is what follows the last colon.
+		state := r.detail()[strings.LastIndexByte(r.detail(), ':')+1:]
+		return cmp.Or(poolPodSentences[strings.TrimSpace(state)], sentences[action])
+	}
+	if sentence, known := sentences[action]; known {
+		return sentence
+	}
+	noun, verb, _ := strings.Cut(action.Name(), ".")
+	if objectKinds[noun] != "" && objectVerbs[verb] != "" {
+		return objectKinds[noun] + " " + markObject + " was " + objectVerbs[verb]
+	}
+	return r.naming(action.Title(), ": ")
+}
+
+func (r record) naming(text, separator string) string {
+	if r.GetObject() == "" {
+		return text
+	}
+	return text + separator + markObject
+}
+
+// summary returns the sentence with the record's parts. Marks inside those parts stay text.
+func (r record) summary(view *fsm.View) string {
+	var text strings.Builder
+	for rest := r.sentence(); ; {
+		start := strings.IndexByte(rest, '{')
+		end := strings.IndexByte(rest, '}') + 1
+		if start < 0 || end < start {
+			return text.String() + rest
+		}
+		text.WriteString(rest[:start])
+		text.WriteString(r.part(view, rest[start:end]))
+		rest = rest[end:]
+	}
+}
+
+func (r record) part(view *fsm.View, mark string) string {
+	switch mark {
+	case markObject:
+		if r.GetObject() == "all" && r.action().Noun() == "signing" {
+			return "all keys"
+		}
+		return r.GetObject()
+	case markMember:
+		return cmp.Or(view.Member(r.GetObject()).GetName(), r.GetObject())
+	case markKeys:
+		return cmp.Or(leadingCount.FindString(r.detail()), "some keys")
+	case markPool:
+		return r.pool()
+	default:
+		return mark
+	}
+}
+
+func (r record) pool() string {
+	if name, _, found := strings.Cut(r.detail(), ", UID "); found {
+		return "pool " + name
+	}
+	return "a shared pool"
+}
+
+var (
+	leadingCount = regexp.MustCompile(`^\d+ (key|deposit)s?`)
+	holderIDs    = regexp.MustCompile(`, (UID [^,]*|fence \d+)`)
+)
+
+// note returns what the readable detail adds to the summary, without identifiers of pods.
+func (r record) note(detail string) string {
+	if detail == "" || refusalOf(r.Audit) != "" {
+		return detail
+	}
+	switch r.action() {
+	case auditaction.PoolPod, auditaction.PoolLeave, auditaction.SessionBegin, auditaction.SeedSearch:
+		return ""
+	case auditaction.MemberSet:
+		address, _, _ := strings.Cut(detail, " ")
+		return address
+	case auditaction.SeedInstall:
+		return "fingerprint " + detail
+	case auditaction.DepositSign, auditaction.DepositReplace, auditaction.DepositFinal:
+		return "transaction " + detail
+	}
+	if _, who := topicOf(r.Audit); who == ofPod || r.action() == auditaction.AllocationDrop {
+		detail = holderIDs.ReplaceAllString(detail, "")
+	}
+	return r.withoutCount(detail)
+}
+
+// withoutCount removes the number of keys from a detail if the summary has it.
+func (r record) withoutCount(detail string) string {
+	if !strings.Contains(r.sentence(), markKeys) {
+		return detail
+	}
+	return strings.TrimLeft(leadingCount.ReplaceAllString(detail, ""), ",: ")
+}

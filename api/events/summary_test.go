@@ -1,0 +1,40 @@
+package events
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func TestSummarySaysWhatHappened(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ action, object, detail, summary, note string }{
+		{"pool.pod", "a/b", "demo, UID u: ready and attesting", "a/b began to attest for pool demo", ""},
+		{"pool.pod", "a/b", "demo, UID u: ready: failed", "a/b does not attest for pool demo", ""},
+		{"pool.pod", "a/b", "demo, UID u: new state", "The state of a/b in pool demo changed", ""},
+		{"allocation.grant", "a/b", "2 keys, UID u, fence 3, remote signer; ordinals 5-6", "a/b got 2 keys", "remote signer"},
+		{"signing.pause", "all", "a, UID b", "Signing was paused for all keys", "a, UID b"},
+		{"project.create", "{keys}", "", "Project {keys} was created", ""},
+		{"future.action", "x", "y", "future.action: x", "y"},
+	} {
+		r := record{Audit: &fsmpb.Audit{Action: tc.action, Object: tc.object, Detail: tc.detail, Outcome: audit.OutcomeDone}}
+		require.Equal(t, tc.summary, r.summary(nil))
+		require.Equal(t, tc.note, r.note(detailOf(r.Audit)))
+	}
+}
+
+func TestSummaryRevealsNoHiddenDetail(t *testing.T) {
+	t.Parallel()
+	for action, sentence := range sentences {
+		if sentence[:len(markMember)] == markMember {
+			continue
+		}
+		for _, detail := range []string{"77 keys, UID u", "p77, UID u: ready"} {
+			r := record{&fsmpb.Audit{Action: action.Name(), Object: "a/b", Detail: detail}, true}
+			require.NotRegexp(t, "77|ready|[{}]", r.summary(nil))
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// maxEvents is the most that a server lists.
+const maxEvents = 1000
+
+type eventFlags struct {
+	kit.Listing
+
+	last int
+	// continued is true after the first run of --watch. Later runs print only the events after newest.
+	continued bool
+	newest    wire.Event
+}
+
+// EventsCommand returns the command behind "get events".
+func EventsCommand(a *kit.App) *cobra.Command {
+	l := &eventFlags{}
+	l.Appends = true
+	cmd := l.ByPod(l.List(a, "events", "List what happened, oldest first", kit.NoArguments, l.run))
+	cmd.Long = "List the newest events, as the web page's Activity does. With --namespace or --pod, list only\n" +
+		"the events of pods. --output wide has the whole detail of each, with the UIDs of pods."
+	cmd.Flags().IntVar(&l.last, "last", 100, "number of the newest events to show, at most 1000")
+	kit.WithoutVariable(cmd, "last")
+	return cmd
+}
+
+func (l *eventFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	if l.last < 1 || l.last > maxEvents {
+		return kit.Usagef("--last %d: choose a number from 1 to %d", l.last, maxEvents)
+	}
+	if l.OnlyPod != "" && l.OnlyNamespace == "" {
+		return kit.Usagef("--pod %q lacks its namespace: write NAMESPACE/NAME, or add --namespace", l.OnlyPod)
+	}
+	list, err := l.unseen(ctx, c, l.last)
+	if err == nil && l.continued && len(list) == l.last {
+		list, err = l.unseen(ctx, c, maxEvents)
+	}
+	switch {
+	case kit.IsUnknownRoute(err):
+		return errors.New("servers before 0.10.0 cannot list events: upgrade them, " +
+			"or use Activity on the web page, or keysteward audit list as an admin")
+	case err != nil:
+		return err
+	case l.continued && len(list) == 0:
+		return nil
+	case l.continued && len(list) == maxEvents:
+		kit.Warn(cmd, fmt.Sprintf("events before %d can be missing, because too many came at once", list[0].Seq))
+	}
+	err = l.Print(cmd.OutOrStdout(), wire.EventList{Events: kit.OrEmpty(list)}, func(g *kit.Grid) { l.table(g, list) })
+	l.continued = l.Watching
+	if n := len(list); n > 0 {
+		l.newest = list[n-1]
+		l.NoHeaders = true
+	}
+	return err
+}
+
+// unseen returns those of the newest events that were not printed yet.
+func (l *eventFlags) unseen(ctx context.Context, c *client.Client, limit int) ([]wire.Event, error) {
+	list, err := c.RecentEvents(ctx, client.EventFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod, Limit: limit})
+	return slices.DeleteFunc(list, func(e wire.Event) bool { return l.newest.ID != "" && !follows(e, l.newest) }), err
+}
+
+// follows reports whether e is later than other. A restore reuses sequence numbers, and changes the
+// first part of the IDs.
+func follows(e, other wire.Event) bool {
+	history, _, _ := strings.Cut(other.ID, "-")
+	if strings.HasPrefix(e.ID, history+"-") {
+		return e.Seq > other.Seq
+	}
+	return e.At.After(other.At)
+}
+
+func (l *eventFlags) table(g *kit.Grid, list []wire.Event) {
+	g.Header("SEQ", "TIME", "BY", "EVENT")
+	for _, e := range list {
+		if l.Wide {
+			e.Note = e.Detail
+		}
+		text := e.Summary
+		if e.Note != "" {
+			text += " (" + e.Note + ")"
+		}
+		g.Row(e.Seq, e.At.UTC().Format("2006-01-02 15:04:05Z"), e.By, text)
+	}
+	if len(list) == 0 {
+		g.Note("no events")
+	}
+}
