@@ -78,7 +78,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	mayHaveEnded := len(s.silence.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
 	isOutdated := epoch != s.silence.epoch || (mayHaveEnded && next.at.Sub(s.silence.taken) >= s.cfg.Epoch/scansAfterOutage)
 	if isOutdated && epoch >= 2 {
-		s.silence = findSilence(view, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+		s.silence = findSilence(view, next.lastPaused, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
 		s.silence.taken = next.at
 	}
 	next.silent = s.silence.keys
@@ -86,10 +86,11 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 }
 
 // findSilence finds the keys for which the remote signer has signed no attestation in the given epoch or the two before it.
-// The argument since is the start of that period. Pods that got their keys later are skipped.
+// The argument since is the start of that period. Pods that got their keys later are skipped, as are keys that were
+// paused later.
 //
 // A new key that has never signed is counted, but raises no warning, because its validator may still wait for activation.
-func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
+func findSilence(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silence {
 	found := silence{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
 		if !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetSinceWallMs() > since.UnixMilli() {
@@ -102,7 +103,7 @@ func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 				continue
 			}
 			k := view.Key(pubkey)
-			if view.PauseOf(a.GetPod(), k) != nil {
+			if paused.of(view.TargetsOf(a.GetPod(), k)...).After(since) {
 				continue
 			}
 			found.keys[string(pubkey)] = true

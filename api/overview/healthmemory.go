@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 const (
@@ -64,17 +65,27 @@ func (j *judge) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *user) resu
 	return r
 }
 
-// notePauses returns when each pause of the last epochs was last seen, by the name of its target. A
+// recentPauses says when each pause of the last epochs was last seen, by the name of its target. A
 // resumed key gets as much time to attest as a new one.
-func notePauses(before map[string]time.Time, view *fsm.View, now time.Time, epoch time.Duration) map[string]time.Time {
-	seen := make(map[string]time.Time)
-	for name, at := range before {
+type recentPauses map[string]time.Time
+
+// of returns when one of the targets was last paused, or the zero time.
+func (p recentPauses) of(targets ...*fsmpb.PauseTarget) (last time.Time) {
+	for i := 0; len(p) > 0 && i < len(targets); i++ {
+		last = later(last, p[fsm.TargetName(targets[i])])
+	}
+	return last
+}
+
+func (p recentPauses) updated(view *fsm.View, now time.Time, epoch time.Duration) recentPauses {
+	seen := make(recentPauses)
+	for name, at := range p {
 		if now.Sub(at) < (silentEpochs+1)*epoch {
 			seen[name] = at
 		}
 	}
-	for p := range view.Pauses() {
-		seen[fsm.TargetName(p.GetTarget())] = now
+	for pause := range view.Pauses() {
+		seen[fsm.TargetName(pause.GetTarget())] = now
 	}
 	return seen
 }

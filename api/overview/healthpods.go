@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -108,7 +107,7 @@ func (j *judge) holder(h shares.Holding) podPart {
 
 // pauseOf returns the pause that covers all keys of a pod, or nil. No pause stops keystores.
 func (j *judge) pauseOf(h shares.Holding) *fsmpb.Pause {
-	if !h.Remote {
+	if !h.Remote || !j.hasPauses {
 		return nil
 	}
 	return j.view.FirstPause(fsm.TargetsOfPod(h.Pod, j.view.PoolName(h.Pool)))
@@ -118,7 +117,7 @@ func (j *judge) userOf(h shares.Holding) *user {
 	pool := j.view.PoolName(h.Pool)
 	u := &user{remote: h.Remote, since: httpserver.Time(h.SinceWallMs)}
 	if h.Remote {
-		u.since = later(u.since, j.resumed(fsm.TargetsOfPod(h.Pod, pool)))
+		u.since = later(u.since, j.lastPaused.of(fsm.TargetsOfPod(h.Pod, pool)...))
 	}
 	holder := beacon.Holder{Pool: pool}
 	if h.PoolPod == nil {
@@ -127,14 +126,6 @@ func (j *judge) userOf(h shares.Holding) *user {
 	}
 	u.onChain = j.groupOf(holder)
 	return u
-}
-
-// resumed returns when one of the targets was last paused, if that was in the last epochs.
-func (j *judge) resumed(targets []*fsmpb.PauseTarget) (last time.Time) {
-	for _, t := range targets {
-		last = later(last, j.lastPaused[fsm.TargetName(t)])
-	}
-	return last
 }
 
 // aroundPod returns the items about the pod's pool or the cluster that concern the pod too.
@@ -157,6 +148,11 @@ func (j *judge) aroundPod(h shares.Holding, r results, own wire.Health) []*item 
 	if h.Remote {
 		items = append(items, j.pauses(fsm.TargetsOfPod(h.Pod, pool))...)
 	}
+	for _, it := range j.byObject.inPool[pool] {
+		if it.kind == attention.SigningPaused && it.pool != "" && r.count[isPaused] > 0 {
+			items = append(items, it)
+		}
+	}
 	return items
 }
 
@@ -170,7 +166,7 @@ func (j *judge) sharingPod(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
 		works = works || (c.Pool == pool && c.Working[m.GetPod().GetUid()])
 	}
 	record := cmp.Or(j.resultsOf(j.view, pool, m), &shares.Results{})
-	isNew := j.isRecent(later(changed, j.resumed(fsm.TargetsOfPod(m.GetPod(), pool))))
+	isNew := j.isRecent(later(changed, j.lastPaused.of(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
 	case m.GetState() == fsmpb.PoolPod_STATE_SILENT:
 		return wire.Health{State: wire.HealthStateFailing, Since: changed, Reason: "Its proxy or its validator client does not answer."}

@@ -80,7 +80,7 @@ func (j *judge) sharedUser(pool *fsmpb.Pool) (*user, *fsmpb.Pause) {
 			continue
 		}
 		maySign = true
-		since := later(httpserver.Time(m.GetSinceWallMs()), j.resumed(targets))
+		since := later(httpserver.Time(m.GetSinceWallMs()), j.lastPaused.of(targets...))
 		if m.GetState() == fsmpb.PoolPod_STATE_READY && (first.IsZero() || since.Before(first)) {
 			first = since
 		}

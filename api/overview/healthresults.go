@@ -106,7 +106,9 @@ func (j *judge) groupOf(h beacon.Holder) beacon.Group {
 }
 
 // readsChain reports whether missed duties on the chain would raise an item now.
-func (j *judge) readsChain() bool { return j.chain != nil && len(j.chain.Pools) > 0 }
+func (j *judge) readsChain() bool {
+	return j.chain != nil && j.at.Sub(j.chain.Ended) < outdatedAfter*j.epoch
+}
 
 // lastAttested returns the start of the epoch of a key's last attestation. A watermark is none.
 func (j *judge) lastAttested(pubkey []byte) time.Time {
@@ -132,8 +134,7 @@ func (j *judge) resultOf(k *fsmpb.Key, u *user) (r results) {
 	}
 	since := later(u.since, j.genesis)
 	if u.remote && len(j.lastPaused) > 0 {
-		target := fsm.KeyTarget(k.GetPubkey())
-		since = later(since, j.lastPaused[fsm.TargetName(target)])
+		since = later(since, j.lastPaused.of(fsm.KeyTarget(k.GetPubkey())))
 	}
 	if u.remote && j.hasPauses {
 		r.pause = j.view.Pause(fsm.KeyTarget(k.GetPubkey()))
@@ -165,7 +166,7 @@ func (j *judge) outcomeOf(k *fsmpb.Key, u *user, signed time.Time, isNew bool) o
 		return misses // The chain overrides a signature.
 	case j.isRecent(signed):
 		return attests
-	case strings.HasPrefix(status, "pending"), status == "" && signed.IsZero() && g.Attested == 0 && j.readsChain():
+	case strings.HasPrefix(status, "pending"), status == "" && signed.IsZero() && j.readsChain():
 		return notActive
 	case !u.remote:
 		return j.outcomeInKeystore(g, isNew)
@@ -222,7 +223,7 @@ func (j *judge) byResults(r results) wire.Health {
 func (j *judge) whyUnknown(r results) string {
 	switch {
 	case r.count[unseen] == 0:
-		return r.sentence(neverSigned) + " Without a beacon node, the cluster cannot tell which validators are active."
+		return r.sentence(neverSigned) + " The cluster sees no duties on the chain, so it cannot tell whether any are missed."
 	case j.behind:
 		return "This node has not caught up with the leader."
 	case j.readsChain():

@@ -94,12 +94,11 @@ type snapshot struct {
 	recipientChanged map[string]time.Time
 	// silent has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
-	silent   map[string]bool
-	tokens   []access.ExpiringToken
-	items    []item // items lists further attention items, in addition to those from the scan of the state (census.found).
-	byObject itemIndex
-	// lastPaused is the result of [notePauses].
-	lastPaused map[string]time.Time
+	silent     map[string]bool
+	tokens     []access.ExpiringToken
+	items      []item // items lists further attention items, in addition to those from the scan of the state (census.found).
+	byObject   itemIndex
+	lastPaused recentPauses
 	// reuse is how long counted results stay valid. It is not positive in a small cluster.
 	reuse time.Duration
 }
@@ -152,6 +151,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	status := s.node.Status()
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
 	next.unused = s.Unused(view)
+	next.lastPaused = s.last.lastPaused.updated(view, now, s.cfg.Epoch)
 	watched := s.watchChain(next, view)
 	known := &facts{snapshot: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
 	if next.outdated(view, now) {
@@ -185,7 +185,6 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	s.outage.note(next.outageItem(), now)
 	known.applyCauses()
 	next.byObject = next.indexItems(view)
-	next.lastPaused = notePauses(s.last.lastPaused, view, now, s.cfg.Epoch)
 	next.reuse = next.resultsLife()
 	s.last = next
 	return next

@@ -208,6 +208,7 @@ func (w *alarmWorld) run(epochs int) {
 		w.chain.change(w.doDuties)
 		w.See(read[wire.Attention](w.T, w.get("/v1/attention")))
 	}
+	w.requireHealthFollowsItems()
 }
 
 // during sets a variable for one epoch, and then waits until that epoch is judged.

@@ -106,6 +106,7 @@ func (w *twinWorld) run(epochs int) {
 		w.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}))
 		w.chain.change(w.doDuties)
 	}
+	w.requireHealthFollowsItems()
 }
 
 func (w *twinWorld) sendReport(p *twin) (left bool) {
