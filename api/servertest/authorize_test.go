@@ -36,6 +36,7 @@ var routeRights = map[string]rights{
 	"GET /v1/health":                               {"admin operator viewer", shown, nothing},
 	"GET /v1/epochs":                               {"admin operator viewer", shown, nothing},
 	"GET /v1/overview":                             {"admin operator viewer", shown, nothing},
+	"GET /v1/activity":                             {"admin operator viewer", shown, nothing},
 	"GET /v1/events":                               {"admin operator viewer", shown, nothing},
 	"POST /v1/session":                             {"admin operator viewer", shown, nothing},
 	"GET /v1/session":                              {"admin operator viewer", shown, shown},

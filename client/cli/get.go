@@ -35,6 +35,7 @@ func getCommand(a *kit.App) *cobra.Command {
 	add("deposit", listOrShow(keys.DepositsCommand(a), "show"))
 	add("pool", listOrShow(keys.PoolsCommand(a), "get"))
 	add("member", below(admin.ClusterCommand(a), "status"), "nodes", "node")
+	add("event", admin.EventsCommand(a), "ev", "activity")
 	add("token", below(admin.TokensCommand(a), "list"))
 	add("suspension", below(admin.PeopleCommand(a), "list"), "people")
 	add("context", below(admin.ContextCommand(a), "list"))
