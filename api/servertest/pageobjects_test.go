@@ -109,7 +109,7 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 
 	for object, page := range map[string]string{"key+" + key: "/ui/key?open=" + key, "pod+default/web": "/ui/pod?open=default/web"} {
 		w := h.do(access.RoleOperator, http.MethodPost, "/actions/pause?object="+object, "seen=&reason=%3Cb%3E", asForm)
-		require.Equal(t, page+"&done=pause", w.Header().Get("Location"))
+		require.Equal(t, page+"&done=pause%3A"+strings.ReplaceAll(object, "/", "%2F"), w.Header().Get("Location"))
 		paused := h.pageText(page, operator)
 		require.Contains(t, paused, "the-operator: &lt;b&gt;")
 		require.Contains(t, paused, "/actions/unpause?object="+object[:3])

@@ -97,7 +97,7 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.sees("is slashed")
 	b.check("restore")
 	b.press("validators stopped\r")
-	b.sees("The restore was confirmed")
+	b.sees("The restore number 1 was confirmed")
 	restore, err := c.client.Restore(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, b.value(`document.querySelector(".menu summary").innerText`), restore.ConfirmedBy)

@@ -75,7 +75,7 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.sees("Pause signing for pod core/remote-0")
 	b.click("Reason")
 	b.press("client upgrade\r")
-	b.sees("The remote signer was paused", "Signing is paused: pod core/remote-0")
+	b.sees("Signing was paused for pod core/remote-0", "Signing is paused: pod core/remote-0")
 	require.Equal(t, "client upgrade", f.View().Pause(fsm.PodTarget(pod)).GetReason())
 	b.click("Overview")
 	b.click("Pause all signing")

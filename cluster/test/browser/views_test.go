@@ -144,7 +144,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	b.click("Retire")
 	b.click("Reason")
 	b.press(fmt.Sprintf("exited\t0x%x\r", pubkey(0)[:4]))
-	b.sees("The key was retired")
+	b.sees("The key 0x", "was retired")
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, f.View().Key(pubkey(0)).GetState())
 }
 
