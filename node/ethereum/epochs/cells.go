@@ -59,7 +59,8 @@ func (l *Ledger) Row(h Holder, first int64, now time.Time) []Cell {
 	if r == nil {
 		return nil
 	}
-	return l.cells(first, now, func(epoch int64) counts { return r.counts[place(epoch)] })
+	hasKeys := r.counts[place(l.current-1)].keys > 0 || r.counts[place(l.current)].signed > 0
+	return l.cells(first, now, hasKeys, func(epoch int64) counts { return r.counts[place(epoch)] })
 }
 
 // Key is like [Ledger.Row] for one key of the given state.
@@ -75,13 +76,11 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 	if own := l.view.Key(k.GetPubkey()); own == nil || own.GetOrdinal() != k.GetOrdinal() {
 		return nil // The ledger has not read a restore yet.
 	}
-	cells := l.cells(first, now, l.keys[k.GetOrdinal()].countsIn)
+	cells := l.cells(first, now, view.IsWithSigner(k), l.keys[k.GetOrdinal()].countsIn)
 	for i := range cells {
-		if cells[i].State == Running && !view.IsWithSigner(k) {
-			cells[i].State = Unknown
-		}
 		if cells[i].Attested > 0 {
 			cells[i].State = Done // One signature is all there is to know.
+			cells[i].Expected = 1
 		}
 	}
 	return cells
@@ -103,7 +102,7 @@ func (k *key) countsIn(epoch int64) counts {
 	return c
 }
 
-func (l *Ledger) cells(first int64, now time.Time, countsIn func(int64) counts) []Cell {
+func (l *Ledger) cells(first int64, now time.Time, maySign bool, countsIn func(int64) counts) []Cell {
 	present := l.clock.At(now)
 	cells := make([]Cell, max(0, present+1-first))
 	isInTouch := now.Sub(l.logTime) < cutOffAfter
@@ -119,7 +118,7 @@ func (l *Ledger) cells(first int64, now time.Time, countsIn func(int64) counts) 
 			cell.State = Unknown
 			cell.Expected = 0
 		}
-		if isOpen && isInTouch {
+		if isOpen && isInTouch && maySign {
 			cell.State = Running
 		}
 		cells[i] = cell
