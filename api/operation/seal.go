@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,16 +34,15 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 		w.Since = time.UnixMilli(wall).UTC()
 	}
 	seed := view.Secret(fsm.SecretSeed).GetSealed()
+	imported := map[uint32]int64{}
+	for k := range view.EncryptedBelow(math.MaxUint32) {
+		imported[fsm.DataKeyVersion(k.GetSealed())]++
+	}
 	for _, t := range st.GetVersions() {
-		one := wire.SealTerm{
-			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), ImportedKeys: httpserver.Int(t.GetRecords()),
-			Uses: httpserver.Int(t.GetUses()),
-		}
-		one.Seed = seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion()
-		if one.Seed {
-			one.ImportedKeys--
-		}
-		w.Terms = append(w.Terms, one)
+		w.Terms = append(w.Terms, wire.SealTerm{
+			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses()),
+			Seed: seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(), ImportedKeys: imported[t.GetVersion()],
+		})
 	}
 	return httpserver.OK(w), nil
 }

@@ -193,3 +193,11 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 		})
 	}
 }
+
+func TestSealStatusCountsNoCredentialAsAnImportedKey(t *testing.T) {
+	t.Parallel()
+	sh := withEveryKind(t)
+	require.Regexp(t, `\d secrets of logical clouds`, sh.run(t, "seal", "status").out)
+	require.NotContains(t, sh.run(t, "seal", "status").out, "imported")
+	require.Contains(t, sh.run(t, "seal", "status", "-o", "json").out, `"importedKeys": 0`)
+}

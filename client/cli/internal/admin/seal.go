@@ -137,17 +137,34 @@ func sealTable(g *kit.Grid, state SealState) {
 		if t.Term == state.CurrentTerm {
 			now = "current since " + state.Since.Format(time.RFC3339)
 		}
-		what := format.Plural(int(t.ImportedKeys), "imported key")
-		if t.Seed {
-			what = "the seed, " + what
-		}
-		g.Row(t.Term, what, t.Uses, now)
+		g.Row(t.Term, encrypted(t), t.Uses, now)
 	}
 	g.Note("")
 	g.Header("NODE", "STATE", "REASON")
 	for _, n := range state.Nodes {
 		g.Row(n.Node, n.State, n.Reason)
 	}
+}
+
+// encrypted lists what a data key encrypts. All but the seed and imported keys are the credentials
+// of Kubernetes clusters and the private keys of logical clouds.
+func encrypted(t wire.SealTerm) string {
+	var parts []string
+	others := t.Records - t.ImportedKeys
+	if t.Seed {
+		parts = append(parts, "the seed")
+		others--
+	}
+	if t.ImportedKeys > 0 {
+		parts = append(parts, format.Plural(t.ImportedKeys, "imported key"))
+	}
+	if others > 0 {
+		parts = append(parts, format.Count(others, "secret of logical clouds", "secrets of logical clouds"))
+	}
+	if len(parts) == 0 {
+		return "nothing"
+	}
+	return strings.Join(parts, ", ")
 }
 
 func (l *listing) verifySeal(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
