@@ -16,11 +16,26 @@ import (
 
 // getCommand offers the list and show commands in kubectl's word order, such as "get keys" for "keys list".
 func getCommand(a *kit.App) *cobra.Command {
-	get := kit.Group("get", "List or show objects, as with kubectl get and describe")
-	get.Aliases = []string{"describe", "ls", "list"}
+	get := kit.Group("get", "List or show objects, as with kubectl get")
+	get.Aliases = []string{"ls", "list"}
 	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. Singular and plural\nmean the same."
-	takeKindAndName(get)
 	get.Example = "  keysteward get keys\n  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
+	return withKinds(a, get, keys.PodsCommand(a))
+}
+
+// describeCommand differs from getCommand only for pods. It is no alias, because cobra does not tell
+// a command by which name its parent was called.
+func describeCommand(a *kit.App) *cobra.Command {
+	describe := kit.Group("describe", "Show an object in detail, as with kubectl describe")
+	describe.Long = "Show an object as KIND NAME or KIND/NAME. A pod, key or pool is shown with its health\n" +
+		"and its latest epochs. It takes the same kinds and flags as keysteward get."
+	describe.Example = "  keysteward describe pod staking/validator-0\n  keysteward describe key index:1234"
+	return withKinds(a, describe, keys.DescribePodCommand(a))
+}
+
+// withKinds gives a verb a subcommand for each kind of object.
+func withKinds(a *kit.App, get, pods *cobra.Command) *cobra.Command {
+	takeKindAndName(get)
 	add := func(singular string, cmd *cobra.Command, aliases ...string) {
 		acceptAllNamespaces(cmd)
 		plural := calledAs(singular+"s", cmd)
@@ -30,7 +45,7 @@ func getCommand(a *kit.App) *cobra.Command {
 		hidden.Hidden = true
 		get.AddCommand(plural, hidden)
 	}
-	add("pod", keys.AssignmentsCommand(a), "assignments", "assignment", "po")
+	add("pod", pods, "assignments", "assignment", "po")
 	add("key", listOrShow(keys.KeysCommand(a), "show"))
 	add("deposit", listOrShow(keys.DepositsCommand(a), "show"))
 	add("pool", listOrShow(keys.PoolsCommand(a), "get"))

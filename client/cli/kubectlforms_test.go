@@ -18,10 +18,11 @@ func TestFormsOfKubectl(t *testing.T) {
 	sh := at(stocked(t))
 	for form, line := range map[string]string{
 		"get pods -A": "assignments", "get -A pods": "assignments", "get keys --all-namespaces": "keys list", "get nodes -A": "cluster status",
-		"get pools -A": "pools list", "describe pod validator-0": "assignments validator-0", "describe key 8c04": "keys show 8c04",
-		"get pod/validator-0": "assignments validator-0", "describe po/default/validator-0": "assignments validator-0",
+		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0", "describe key 8c04": "keys show 8c04",
+		"get pod/validator-0": "assignments validator-0", "describe po/default/validator-0": "describe pod validator-0",
 		"get -o json key/8c04": "keys show 8c04 -o json", "get node/node-2 -o name": "cluster status node-2 -o name",
-		"get --help": "help get",
+		"get --help": "help get", "describe pods": "assignments", "describe pod validator-0 -o json": "assignments validator-0 -o json",
+		"describe pod --pod default/validator-0": "describe pod validator-0",
 	} {
 		require.Equal(t, sh.prints(t, line), sh.prints(t, form), form)
 	}
@@ -32,6 +33,25 @@ func TestFormsOfKubectl(t *testing.T) {
 	sh.rejects(t, "get pds -o json", ExitUsage, "did you mean pods?")
 	sh.rejects(t, "describe frob/a", ExitUsage, `unknown command "frob/a"`)
 	sh.rejects(t, "get", ExitUsage, "needs a subcommand")
+}
+
+func TestHabitsLeadToTheRightCommand(t *testing.T) {
+	t.Parallel()
+	for line, command := range map[string]string{
+		"pods": "get pods", "pod a": "get pods", "po -A": "get pods", "Pods": "get pods", "nodes": "get nodes", "node": "get node",
+		"members": "get members", "events": "get events", "event": "get events", "logs -f a": "get events", "top pods": "status",
+		"get logs": "events", "describe log": "events", "cordon a": "pause", "key list": "keys", "pool get a": "pools", "logn": "login",
+	} {
+		shell{}.rejects(t, line, ExitUsage, "did you mean "+command+"?")
+	}
+	root := New("test")
+	for word, command := range habits {
+		words := strings.Fields(command)
+		found, rest, err := root.Find(words)
+		require.NoError(t, err, word)
+		require.NotEqual(t, root, found, word)
+		require.Regexp(t, `^(--\w+)?$`, strings.Join(rest, " "), word)
+	}
 }
 
 func TestDescribePodSaysWhyItsKeysAreQuarantined(t *testing.T) {

@@ -88,7 +88,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	root.SetFlagErrorFunc(kit.FlagError)
 	separateConnectionFlags(root)
 	addGroup(root, "start", "Start here",
-		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a), getCommand(a))
+		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a), getCommand(a), describeCommand(a))
 	addGroup(root, "keys", "Validator keys",
 		keys.PoolsCommand(a), keys.KeysCommand(a), keys.AssignmentsCommand(a), keys.PauseCommand(a), keys.ResumeCommand(a),
 		keys.DepositsCommand(a), keys.DepositDataCommand(a))
@@ -100,6 +100,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keys.KeyOfFlag))
 	root.AddCommand(admin.VersionCommand(a))
 	addConventions(root)
+	suggestForHabits(root)
 	return root
 }
 

@@ -33,7 +33,7 @@ func openTerminal(t *testing.T, l *launcherProcess, shell string) terminal {
 		require.NoError(t, os.MkdirAll(filepath.Join(l.home, parent, "fish", "generated_completions"), 0o700))
 	}
 	w.env = []string{"HOME=" + l.home, "PATH=" + w.folder + ":" + os.Getenv("PATH"), "LANG=C.UTF-8", "SHELL=/bin/sh", "HISTFILE="}
-	w.tmux("new-session", "-d", "-x", "80", "-y", "24", shell)
+	w.tmux("new-session", "-d", "-x", "80", "-y", "40", shell)
 	t.Cleanup(func() { w.tmux("kill-server") })
 	return w
 }

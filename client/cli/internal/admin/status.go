@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -34,9 +33,9 @@ func StatusCommand(a *kit.App) *cobra.Command {
 		return f.run(ctx, cmd, a, c)
 	}
 	cmd := f.Watchable(a, f.Command(a, "status", "Show what needs attention, and what the cluster is doing", kit.NoArguments, run), run)
-	cmd.Long = `Show what needs attention and what to do about it, then members, keys, deposits,
-money, signatures and logical clouds, as far as the cluster uses them. It also works
-without a leader.
+	cmd.Long = `Show what needs attention and what to do about it, then the duties of the latest
+epochs, members, keys, deposits, money, signatures and logical clouds, as far as the
+cluster uses them. It also works without a leader.
 
 Exit codes: 0 healthy; 1 something needs attention, or the request was rejected;
 2 invalid flag; 4 no server could answer. With --watch, the last state counts.
@@ -62,6 +61,7 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	}
 	kit.WatchFor(w, o.Cluster.Leader, o.Keys, o.Deposits.Counts, o.Clouds, o.Money.BalanceWei, o.Duties.Missed,
 		o.Deposits.Queue.Keys, o.Chain.Fork.Name, o.Chain.ScheduledForks, o.Notes, o.Outage, o.Unused,
+		kit.Each(o.Grid.Rows, func(r wire.EpochRow) string { return r.Object.Name + string(r.Object.Health.State) }),
 		kit.Each(o.Cluster.Members, func(m wire.MemberFigures) string { return m.ID + string(m.State) }),
 		kit.Each(o.Attention.Items, func(i wire.AttentionItem) string { return i.Code + i.Object }))
 	switch {
@@ -91,11 +91,9 @@ func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *sta
 	w := cmd.OutOrStdout()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	width, _ := kit.SizeOf(w)
-	noColor, _ := a.LookupEnv("NO_COLOR")
 	v := &statusView{
 		Overview: o, events: f.events, localDir: f.Saved.LocalDir, program: a.Command(),
-		width: cmp.Or(width, kit.UsualWidth), color: noColor == "" && a.Controls(w), all: f.Wide, watching: f.Watching,
+		Canvas: a.CanvasOf(w), all: f.Wide, watching: f.Watching,
 	}
 	switch {
 	case f.Saved.Name != "":

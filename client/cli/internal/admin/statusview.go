@@ -13,14 +13,13 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// These are the parameters of the ANSI escape sequences for colors. A color never carries information that the text lacks.
 const (
-	styleNone    = ""
-	styleBold    = "1"
-	styleBad     = "1;31"
-	styleGood    = "1;32"
-	styleWarning = "1;33"
-	styleCommand = "36"
+	styleNone    = kit.StyleNone
+	styleBold    = kit.StyleBold
+	styleBad     = kit.StyleBad
+	styleGood    = kit.StyleGood
+	styleWarning = kit.StyleWarning
+	styleCommand = kit.StyleCommand
 )
 
 // itemsPerCode limits how many attention items with the same code are shown, so that many similar items do not hide the others.
@@ -29,6 +28,7 @@ const itemsPerCode = 3
 // statusView draws an overview.
 type statusView struct {
 	wire.Overview
+	kit.Canvas
 
 	events []wire.Event
 	// source names the context or the server that answered.
@@ -38,8 +38,6 @@ type statusView struct {
 	// localDir is the folder of a development cluster. It is empty for other clusters.
 	localDir string
 	program  string
-	width    int
-	color    bool
 	all      bool
 	watching bool
 
@@ -49,6 +47,7 @@ type statusView struct {
 func (v *statusView) draw() string {
 	v.headline()
 	v.attention()
+	v.epochs()
 	v.notes()
 	v.text.WriteString("\n")
 	v.members()
@@ -74,6 +73,7 @@ func (v *statusView) nextCommands() {
 	v.text.WriteString("\n")
 	v.command("Follow changes:    ", "keysteward status --watch")
 	if !v.Unused.Validators {
+		v.command("Pods and health:   ", "keysteward get pods")
 		v.command("Pods and keys:     ", "keysteward assignments")
 		v.command("The pod of a key:  ", "keysteward keys show 0xFIRSTDIGITS")
 		return
@@ -84,21 +84,14 @@ func (v *statusView) nextCommands() {
 	v.text.WriteString("To add validators, give the servers --network, and then run keysteward init.\n")
 }
 
-func (v *statusView) paint(style, text string) string {
-	if !v.color || style == styleNone {
-		return text
-	}
-	return "\x1b[" + style + "m" + text + "\x1b[0m"
-}
-
 // paragraph prints label, and then text, wrapped in the space to the right of the label. The label must be ASCII.
 func (v *statusView) paragraph(label, style, text string) {
 	if text == "" {
 		return
 	}
-	lines := kit.Each(kit.Wrap(kit.Abbreviated(kit.OneLine(text)), v.width-len(label)),
-		func(line string) string { return v.paint(style, line) })
-	fmt.Fprintln(&v.text, v.paint(styleBold, label)+strings.Join(lines, "\n"+kit.Padded("", len(label))))
+	lines := kit.Each(kit.Wrap(kit.Abbreviated(kit.OneLine(text)), v.Width-len(label)),
+		func(line string) string { return v.Paint(style, line) })
+	fmt.Fprintln(&v.text, v.Paint(styleBold, label)+strings.Join(lines, "\n"+kit.Padded("", len(label))))
 }
 
 // command prints a suggested command. The line is never wrapped, so that it can be pasted.
@@ -107,7 +100,7 @@ func (v *statusView) command(label, command string) {
 		command += v.flags
 	}
 	if command != "" {
-		fmt.Fprintln(&v.text, label+v.paint(styleCommand, kit.OneLine(command)))
+		fmt.Fprintln(&v.text, label+v.Paint(styleCommand, kit.OneLine(command)))
 	}
 }
 
@@ -172,6 +165,17 @@ func (v *statusView) attention() {
 	}
 }
 
+func (v *statusView) epochs() {
+	lines := v.Epochs(v.Grid)
+	if len(lines) == 0 {
+		return
+	}
+	fmt.Fprintf(&v.text, "\n%s\n", strings.Join(lines, "\n"))
+	if shown := len(v.Grid.Rows); shown < v.Grid.TotalRows {
+		v.command(fmt.Sprintf("The worst %d of %d rows. All pods: ", shown, v.Grid.TotalRows), "keysteward get pods")
+	}
+}
+
 func (v *statusView) notes() {
 	for _, note := range v.Notes {
 		v.text.WriteString("\n")
@@ -205,14 +209,4 @@ func joined(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
 }
 
-func roughly(d time.Duration) string {
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", max(0, d/time.Second))
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/(24*time.Hour))
-}
+func roughly(d time.Duration) string { return kit.Roughly(d) }

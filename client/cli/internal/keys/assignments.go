@@ -12,35 +12,56 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// podListing has the flags of the commands that list pods or their keys.
+type podListing struct {
+	kit.Listing
+
+	app         *kit.App
+	consistency string
+}
+
 func AssignmentsCommand(a *kit.App) *cobra.Command {
-	l := &kit.Listing{}
-	consistency := string(wire.ConsistencyStale)
-	cmd := l.List(a, "assignments [POD]", "List the public keys that each pod serves", kit.OptionalArgument("pod"),
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			if !wire.Consistency(consistency).Valid() {
-				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
-			}
-			list, err := c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(consistency))
-			if err != nil {
-				return err
-			}
-			list.Assignments, err = kit.Named(list.Assignments, args, "pod", podNames)
-			if err != nil {
-				return err
-			}
-			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
-				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(assignmentState(a))
-			})
-			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
-				assignmentsTable(g, list)
-				if len(args) > 0 {
-					podNotes(g, list.Assignments)
-				}
-			})
-		})
-	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
-	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
+	l := &podListing{app: a}
+	return l.command("List the public keys that each pod serves", l.assignments)
+}
+
+func (l *podListing) command(short string, run func(context.Context, *cobra.Command, *client.Client, []string) error) *cobra.Command {
+	cmd := l.List(l.app, "assignments [POD]", short, kit.OptionalArgument("pod"), run)
+	stale := string(wire.ConsistencyStale)
+	cmd.Flags().StringVar(&l.consistency, "consistency", stale, "stale (any node, the age is shown) or linearizable (leader)")
+	kit.Complete(cmd, "consistency", stale, string(wire.ConsistencyLinearizable))
 	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
+}
+
+func (l *podListing) read(ctx context.Context, c *client.Client) (wire.Assignments, error) {
+	if !wire.Consistency(l.consistency).Valid() {
+		return wire.Assignments{}, kit.Usagef("--consistency %q: choose one of stale, linearizable", l.consistency)
+	}
+	return c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(l.consistency))
+}
+
+func (l *podListing) filtered(list []wire.Allocation) []wire.Allocation {
+	return slices.DeleteFunc(list, func(a wire.Allocation) bool {
+		return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(assignmentState(a))
+	})
+}
+
+func (l *podListing) assignments(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	list, err := l.read(ctx, c)
+	if err != nil {
+		return err
+	}
+	list.Assignments, err = kit.Named(list.Assignments, args, "pod", podNames)
+	if err != nil {
+		return err
+	}
+	list.Assignments = l.filtered(list.Assignments)
+	return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
+		assignmentsTable(g, list)
+		if len(args) > 0 {
+			podNotes(g, list.Assignments)
+		}
+	})
 }
 
 func podNames(a wire.Allocation) []string { return []string{a.Pod, a.Namespace + "/" + a.Pod} }

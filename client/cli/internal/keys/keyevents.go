@@ -10,26 +10,31 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// printEvents ends the output of `keys show`. The rows before it are printed first, so a slow search does not delay them.
-func printEvents(ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key) {
-	g.Note("")
+const eventTime = "2006-01-02 15:04:05Z"
+
+// askKeyEvents returns the function that ends the output of `keys show`. Admins without limits get
+// the key's whole history, and other callers its latest events.
+func askKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
 	// Without an ordinal the request would be refused, and would count as an attempt to gain access.
 	if key.Ordinal == 0 {
-		g.Note("Events are shown only to admins without limits, by servers from 0.8.0.")
-		return
+		events := askEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
+		return func(g *kit.Grid) { printLatestEvents(g, events) }
 	}
-	list, err := c.KeyEvents(ctx, pubkey)
-	if err != nil {
-		g.Note("Events are unknown: %v", err)
-		return
-	}
-	g.Note("Events (ordinal %d in audit records):", key.Ordinal)
-	g.Header("TIME", "EVENT", "BY", "DETAIL")
-	for _, e := range list.Events {
-		g.Row(e.At.UTC().Format("2006-01-02 15:04:05Z"), e.Title, e.By, eventDetail(e, key))
-	}
-	for _, note := range list.Notes {
-		g.Note("%s", note)
+	return func(g *kit.Grid) {
+		// The search can be slow, so only --timeout limits it. All else is printed before.
+		list, err := c.KeyEvents(ctx, pubkey)
+		if err != nil {
+			g.Note("Events are unknown: %v", err)
+			return
+		}
+		g.Note("Events (ordinal %d in audit records):", key.Ordinal)
+		g.Header("TIME", "EVENT", "BY", "DETAIL")
+		for _, e := range list.Events {
+			g.Row(e.At.UTC().Format(eventTime), e.Title, e.By, eventDetail(e, key))
+		}
+		for _, note := range list.Notes {
+			g.Note("%s", note)
+		}
 	}
 }
 

@@ -26,11 +26,11 @@ type keyListing struct {
 
 func KeysCommand(a *kit.App) *cobra.Command {
 	list := &keyListing{}
-	show := &listing{}
+	show := &description{app: a}
 	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
-		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its history; its first digits are enough", nil, show.key), shownKey),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key, its health and its history; its first digits are enough", nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
@@ -69,7 +69,7 @@ func indexLegend(keys []wire.Key) string {
 	return fmt.Sprintf("; INDEX is the index in the seed, as in %s%d", seedPrefix, keys[i].Index)
 }
 
-func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+func (l *description) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	pubkey, err := validator.ParsePublicKey(args[0])
 	if err != nil {
 		return err
@@ -122,7 +122,11 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		}
 		useRows(g, key.Uses)
 		assumedSourceRows(g, key.AssumedSource)
-		printEvents(ctx, g, c, pubkey, key)
+		health := askGlance(ctx, c, client.HealthFilter{Key: key.Pubkey})
+		printEvents := askKeyEvents(ctx, c, pubkey, key)
+		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)
+		g.Note("")
+		printEvents(g)
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 
 func PoolsCommand(a *kit.App) *cobra.Command {
 	list := &listing{}
-	show := &listing{}
+	show := &description{app: a}
 	remove := &listing{}
 	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
@@ -39,7 +39,7 @@ func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Clien
 	})
 }
 
-func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+func (l *description) pool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	p, err := c.Pool(args[0]).Get(ctx)
 	if err != nil {
 		return err
@@ -66,9 +66,11 @@ func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client
 		credentialRows(g, p.Credentials)
 		g.Row("counted keys", p.CountedKeys)
 		g.Row("maximum keys", number(s.MaxKeys))
+		health := askGlance(ctx, c, client.HealthFilter{Pool: p.Name})
 		if s.Shared.Copies > 0 {
-			sharing(g, p)
+			sharing(g, p, health)
 		}
+		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
 	})
 }
 
@@ -95,7 +97,7 @@ func capText(gwei int64) string {
 	return fmt.Sprintf("count up to %d gwei", gwei)
 }
 
-func sharing(g *kit.Grid, p wire.Pool) {
+func sharing(g *kit.Grid, p wire.Pool, health glance) {
 	g.Row("copies", p.Spec.Shared.Copies)
 	g.Row("keys to pay for", number(p.Spec.Shared.Keys))
 	g.Row("keys in no working pod", p.UnservedKeys)
@@ -105,9 +107,16 @@ func sharing(g *kit.Grid, p wire.Pool) {
 		g.Row("keys in one group", p.KeysInOneGroup)
 	}
 	g.Note("")
-	g.Header("NAMESPACE", "POD", "NODE", "STATE", "SHARE", "LOADED", "WORKING", "GROUP")
+	g.Header("NAMESPACE", "POD", "NODE", "STATE", "SHARE", "LOADED", "WORKING", "GROUP", "HEALTH")
+	g.OmitIfAll("HEALTH", "")
+	objects, _ := health.health()
+	labels := map[string]string{}
+	for _, o := range objects {
+		labels[o.Namespace+"/"+o.Name] = o.Health.State.Label()
+	}
 	for _, pod := range p.Pods {
-		g.Row(pod.Namespace, pod.Pod, pod.Node, pod.State, pod.Share, pod.Loaded, kit.YesNo(pod.Working), pod.Group)
+		g.Row(pod.Namespace, pod.Pod, pod.Node, pod.State, pod.Share, pod.Loaded, kit.YesNo(pod.Working), pod.Group,
+			labels[pod.Namespace+"/"+pod.Pod])
 	}
 	resultRows(g, p.Pods)
 }

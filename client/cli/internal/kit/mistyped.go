@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,10 +12,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// suggestion begins the names of the annotations that [Suggest] sets.
+const suggestion = "instead-of-"
+
+// Suggest sets the command to name if a user types a word that is no subcommand of cmd.
+func Suggest(cmd *cobra.Command, typed, command string) { Annotate(cmd, suggestion+typed, command) }
+
 // unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar subcommand.
 func unknownCommand(cmd *cobra.Command, typed string) error {
 	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
-	if near := nearest(typed, subcommands(cmd)); near != "" {
+	if near := cmp.Or(cmd.Annotations[suggestion+strings.ToLower(typed)], nearest(typed, subcommands(cmd))); near != "" {
 		text += ": did you mean " + near + "?"
 	}
 	return BadUsage{errors.New(text)}

@@ -1,0 +1,141 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+const (
+	// asideTimeout limits each request without which a command can still answer.
+	asideTimeout = 5 * time.Second
+	// describedRows and describedEvents limit the grid and the events of a description.
+	describedRows   = 12
+	describedEvents = 10
+)
+
+// askAside starts a request whose failure does not fail the command. The result waits for its answer,
+// and can be called repeatedly.
+func askAside[T any](ctx context.Context, ask func(context.Context) (T, error)) func() (T, error) {
+	var answer T
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+		defer cancel()
+		answer, err = ask(ctx)
+	}()
+	return func() (T, error) {
+		<-done
+		return answer, err
+	}
+}
+
+// whyUnknown explains an error of [askAside].
+func whyUnknown(err error) string {
+	switch {
+	case kit.IsUnknownRoute(err):
+		return "this needs servers from 0.10.0"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "no server answered in time"
+	}
+	return err.Error()
+}
+
+func askHealth(ctx context.Context, c *client.Client, f client.HealthFilter) func() ([]wire.ObjectHealth, error) {
+	return askAside(ctx, func(ctx context.Context) ([]wire.ObjectHealth, error) { return c.Health(ctx, f) })
+}
+
+func askEvents(ctx context.Context, c *client.Client, f client.EventFilter) func() ([]wire.Event, error) {
+	f.Limit = describedEvents
+	return askAside(ctx, func(ctx context.Context) ([]wire.Event, error) { return c.RecentEvents(ctx, f) })
+}
+
+// description is a command that shows one pool or key.
+type description struct {
+	kit.Listing
+
+	app *kit.App
+}
+
+// glance is the health and the grid of a pool, pod or key, as the server reports them.
+type glance struct {
+	health func() ([]wire.ObjectHealth, error)
+	grid   func() (wire.EpochGrid, error)
+}
+
+func askGlance(ctx context.Context, c *client.Client, f client.HealthFilter) glance {
+	grid := func(ctx context.Context) (wire.EpochGrid, error) { return c.EpochGrid(ctx, f, describedRows) }
+	return glance{health: askHealth(ctx, c, f), grid: askAside(ctx, grid)}
+}
+
+// print first ends the table before it, so that a slow answer does not delay that table.
+func (s glance) print(g *kit.Grid, canvas kit.Canvas, kind wire.ObjectKind) {
+	g.Note("")
+	objects, healthErr := s.health()
+	i := slices.IndexFunc(objects, func(o wire.ObjectHealth) bool { return o.Kind == kind })
+	switch {
+	case healthErr != nil:
+		g.Row("health", wire.HealthStateUnknown.Label()+": "+whyUnknown(healthErr))
+	case i < 0:
+		g.Row("health", wire.HealthStateUnknown.Label())
+	default:
+		healthRows(g, objects[i])
+	}
+	g.Lines()
+	grid, err := s.grid()
+	if err != nil && healthErr == nil {
+		g.Note("The duties of the latest epochs are unknown: %s", whyUnknown(err))
+	}
+	if lines := canvas.Epochs(grid); len(lines) > 0 {
+		g.Note("")
+		g.Lines(lines...)
+	}
+	if more := grid.TotalRows - len(grid.Rows); more > 0 {
+		g.Note("The worst %d of %d rows are shown: see keysteward get pods.", len(grid.Rows), grid.TotalRows)
+	}
+}
+
+func healthRows(g *kit.Grid, o wire.ObjectHealth) {
+	state := o.Health.State.Label()
+	if !o.Health.Since.IsZero() {
+		state += " since " + kit.TimeText(o.Health.Since)
+	}
+	g.Row("health", state)
+	g.Row("reason", o.Health.Reason)
+	if !o.LastSigned.IsZero() {
+		g.Row("last signed", kit.TimeText(o.LastSigned))
+	}
+	for _, item := range o.Health.Items {
+		g.Row(item.Severity, fmt.Sprintf("%s. %s %s", strings.TrimSuffix(item.Title, "."), item.Text, item.Action))
+		if item.Command != "" {
+			g.Row("command", item.Command)
+		}
+	}
+}
+
+// printLatestEvents prints the answer of [askEvents].
+func printLatestEvents(g *kit.Grid, answer func() ([]wire.Event, error)) {
+	events, err := answer()
+	switch {
+	case err != nil:
+		g.Note("Events are unknown: %s", whyUnknown(err))
+	case len(events) == 0:
+		g.Note("No recent events.")
+	default:
+		g.Note("Latest events:")
+		g.Header("TIME", "EVENT", "BY", "DETAIL")
+		for _, e := range events {
+			g.Row(e.At.UTC().Format(eventTime), cmp.Or(e.Summary, e.Title), e.By, e.Note)
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// PodsCommand is "get pods". Scripts read its output, so it differs from [AssignmentsCommand] only
+// in a terminal.
+func PodsCommand(a *kit.App) *cobra.Command {
+	l := &podListing{app: a}
+	return l.command("List pods with their health; in a pipe, list their keys", l.list)
+}
+
+// DescribePodCommand is "describe pod". Without a name, it is [PodsCommand].
+func DescribePodCommand(a *kit.App) *cobra.Command {
+	l := &podListing{app: a}
+	return l.command("Show a pod's keys, health, latest epochs and events", l.describe)
+}
+
+// showsHealth reports whether the command line asks for a table of pods, not of assignments.
+func (l *podListing) showsHealth(cmd *cobra.Command) bool {
+	return l.Form == kit.OutputTable && !strings.HasPrefix(cmd.CalledAs(), "assignment")
+}
+
+// podRow is a pod with its health. The state is empty if the server has not reported one.
+type podRow struct {
+	wire.ObjectHealth
+
+	node string
+}
+
+func (p podRow) names() []string { return []string{p.Name, p.Namespace + "/" + p.Name} }
+
+// podRows returns a row for each pod that passes the filters. A pod that waits for its first keys
+// has no allocation, so only its health tells of it.
+func (l *podListing) podRows(allocations []wire.Allocation, objects []wire.ObjectHealth) []podRow {
+	rows := map[[2]string]podRow{}
+	for _, a := range allocations {
+		name := [2]string{a.Namespace, a.Pod}
+		keys := rows[name].Keys + len(a.Keys)
+		rows[name] = podRow{wire.ObjectHealth{Namespace: a.Namespace, Name: a.Pod, Pool: a.Pool, Keys: keys}, a.Node}
+	}
+	for _, o := range objects {
+		name := [2]string{o.Namespace, o.Name}
+		row, assigned := rows[name]
+		inPool := l.OnlyPool == "" || l.OnlyPool == kit.PoolName(o.Pool)
+		selected := l.State == "" && inPool && l.HasPod(o.Namespace, o.Name)
+		if o.Kind == wire.ObjectKindPod && (assigned || selected) {
+			rows[name] = podRow{o, row.node}
+		}
+	}
+	return slices.SortedFunc(maps.Values(rows), func(a, b podRow) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	if width, _ := kit.SizeOf(cmd.OutOrStdout()); width == 0 || !l.showsHealth(cmd) {
+		return l.assignments(ctx, cmd, c, args)
+	}
+	list, err := l.read(ctx, c)
+	if err != nil {
+		return err
+	}
+	objects, healthErr := askHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+	rows, err := kit.Named(l.podRows(l.filtered(list.Assignments), objects), args, "pod", podRow.names)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) {
+		l.podsTable(g, rows)
+		g.Note("%s; for more, see keysteward describe pod NAME", format.Plural(len(rows), "pod"))
+		if healthErr != nil {
+			g.Note("Health is not known: %s", whyUnknown(healthErr))
+		}
+		const staleAfter = 5 * time.Second
+		if age := time.Duration(list.AgeMs) * time.Millisecond; age > staleAfter {
+			g.Note("This may be outdated: the node last heard from a leader %s ago.", kit.Roughly(age))
+		}
+	})
+}
+
+func (l *podListing) podsTable(g *kit.Grid, rows []podRow) {
+	ago := func(t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return kit.Roughly(l.app.Now().Sub(t)) + " ago"
+	}
+	titles := []any{"NAMESPACE", "POD", "HEALTH", "SINCE", "KEYS", "LAST SIGNED", "POOL"}
+	if l.Wide {
+		titles = append(titles, "NODE", "REASON")
+	}
+	g.Header(titles...)
+	g.OmitIfAll("POOL", client.DefaultPool)
+	g.OmitIfAll("SINCE", "")
+	for _, p := range rows {
+		cells := []any{
+			p.Namespace, p.Name, p.Health.State.Label(), ago(p.Health.Since), p.Keys, ago(p.LastSigned),
+			kit.PoolName(p.Pool), p.node, p.Health.Reason,
+		}
+		g.Row(cells[:len(titles)]...)
+	}
+}
+
+func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	hasName := len(args) > 0 || l.OnlyPod != ""
+	if !hasName || !l.showsHealth(cmd) {
+		return l.list(ctx, cmd, c, args)
+	}
+	list, err := l.read(ctx, c)
+	if err != nil {
+		return err
+	}
+	if len(args) == 0 {
+		args = []string{l.OnlyPod}
+	}
+	allocations := l.filtered(list.Assignments)
+	pods, err := kit.Named(l.podRows(allocations, nil), args, "pod", podRow.names)
+	if err != nil {
+		objects, _ := askHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+		pods, err = kit.Named(l.podRows(nil, objects), args, "pod", podRow.names)
+	}
+	if err != nil {
+		return err
+	}
+	descriptions := kit.Each(pods, func(p podRow) func(*kit.Grid) {
+		own := list
+		own.Assignments = slices.DeleteFunc(slices.Clone(allocations), func(a wire.Allocation) bool {
+			return a.Namespace != p.Namespace || a.Pod != p.Name
+		})
+		return describePod(ctx, c, l.app.CanvasOf(cmd.OutOrStdout()), p, own)
+	})
+	return l.Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) {
+		for i, describe := range descriptions {
+			if i > 0 {
+				g.Note("")
+			}
+			describe(g)
+		}
+	})
+}
+
+// describePod starts the requests for a pod's description, and returns the function that prints it.
+func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments) func(*kit.Grid) {
+	name := p.Namespace + "/" + p.Name
+	health := askGlance(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
+	events := askEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
+	pauses := askAside(ctx, c.Pauses)
+	return func(g *kit.Grid) {
+		if len(own.Assignments) > 0 {
+			assignmentsTable(g, own)
+			podNotes(g, own.Assignments)
+		} else {
+			g.Note("%s has no keys", name)
+		}
+		all, err := pauses()
+		if err != nil && !kit.IsUnknownRoute(err) {
+			g.Note("Pauses are unknown: %s", whyUnknown(err))
+		}
+		for _, pause := range all.Pauses {
+			if slices.ContainsFunc(own.Assignments, func(a wire.Allocation) bool { return covers(pause, a) }) {
+				g.Row("paused", pauseText(pause))
+			}
+		}
+		health.print(g, canvas, wire.ObjectKindPod)
+		g.Note("")
+		printLatestEvents(g, events)
+	}
+}
+
+// covers reports whether a pause names a pod, its pool or one of its keys. No pause stops keystores.
+func covers(p wire.Pause, a wire.Allocation) bool {
+	if !a.RemoteSigner && !a.Shared {
+		return false
+	}
+	switch p.Scope {
+	case "pool":
+		return p.Name == kit.PoolName(a.Pool)
+	case "pod":
+		return p.Name == a.Namespace+"/"+a.Pod && (p.Pool == "" || p.Pool == kit.PoolName(a.Pool))
+	case "key":
+		return slices.Contains(a.Keys, p.Name)
+	}
+	return true
+}

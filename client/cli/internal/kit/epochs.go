@@ -1,0 +1,288 @@
+package kit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rivo/uniseg"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+// mark is one kind of cell in the grid of epochs.
+type mark struct{ unicode, ascii, style, meaning string }
+
+var (
+	markDone      = mark{"█", "#", "32", "done"}
+	markPartly    = mark{"▄", "+", StyleWarning, "partly"}
+	markMissed    = mark{"·", "_", StyleBad, "missed"}
+	markPaused    = mark{"‖", "=", StyleCommand, "paused"}
+	markRunning   = mark{"▒", ">", StyleNone, "running"}
+	markUnknown   = mark{"░", "?", StyleFaint, "not known"}
+	markBlock     = mark{"◆", "B", StyleGood, "done, with a block"}
+	markLostBlock = mark{"◇", "!", StyleBad, "lost block"}
+
+	allMarks = []mark{markDone, markPartly, markMissed, markPaused, markRunning, markUnknown, markBlock, markLostBlock}
+
+	marksOfStates = map[wire.EpochState]mark{
+		wire.EpochStateDone: markDone, wire.EpochStatePartly: markPartly, wire.EpochStateMissed: markMissed,
+		wire.EpochStatePaused: markPaused, wire.EpochStateRunning: markRunning,
+	}
+	healthStyles = map[wire.HealthState]string{
+		wire.HealthStateWorking: StyleGood, wire.HealthStateDegraded: StyleWarning,
+		wire.HealthStateFailing: StyleBad, wire.HealthStatePaused: StyleCommand,
+	}
+)
+
+// markOf chooses the one character of a cell. A block never hides missed attestations.
+func markOf(cell wire.EpochCell) mark {
+	state := cmp.Or(marksOfStates[cell.State], markUnknown)
+	switch {
+	case cell.LostBlocks > 0 && state != markMissed && state != markPaused:
+		return markLostBlock
+	case cell.Blocks > 0 && state == markDone:
+		return markBlock
+	}
+	return state
+}
+
+const (
+	leaderLabel = "Leader"
+	// fewestEpochs is the number of cells below which the numbers of keys are left out.
+	fewestEpochs = 24
+	// signedOnly follows the name of a row that shows signatures, if others show the chain.
+	signedOnly = "*"
+)
+
+// chart is the layout of a grid of epochs on a canvas.
+type chart struct {
+	Canvas
+
+	grid   wire.EpochGrid
+	labels []string
+	// The columns before and after the cells. keysWidth includes its gap, and can be 0.
+	labelWidth, keysWidth, healthWidth int
+	// The first skipped epochs do not fit, and the next shown ones do.
+	skipped, shown int
+	sources        map[wire.EpochSource]bool
+	used           map[mark]bool
+}
+
+// Epochs draws a grid with its leaders and a legend. It leaves out the oldest epochs if they do not
+// fit, and returns nothing for a grid without cells.
+func (c Canvas) Epochs(grid wire.EpochGrid) []string {
+	h := &chart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[mark]bool{}}
+	h.measure()
+	if h.shown == 0 {
+		return nil
+	}
+	lines := []string{h.line("", h.axis(), "")}
+	if len(grid.Leaders) > 0 {
+		now := cmp.Or(OneLine(grid.Leaders[len(grid.Leaders)-1].Name), "none")
+		lines = append(lines, h.line(leaderLabel, h.leaders(), h.ending(now, h.keysWidth+h.healthWidth)))
+	}
+	for i, row := range grid.Rows {
+		lines = append(lines, h.line(h.labels[i], h.cells(row), h.health(row.Object)))
+	}
+	return slices.Concat(lines, h.legend(), Wrap(h.sourceText(), c.Width))
+}
+
+func (h *chart) measure() {
+	epochs := 0
+	namespaces := map[string]bool{"": true}
+	for _, row := range h.grid.Rows {
+		epochs = max(epochs, len(row.Cells))
+		namespaces[row.Object.Namespace] = true
+		h.sources[row.Source] = true
+		h.keysWidth = max(h.keysWidth, len(format.Plural(row.Object.Keys, "key"))+ColumnGap)
+		h.healthWidth = max(h.healthWidth, len(row.Object.Health.State.Label()))
+	}
+	h.labelWidth = len(leaderLabel)
+	for _, row := range h.grid.Rows {
+		label := h.ending(h.name(row, len(namespaces) > 2), max(h.Width/3, len(leaderLabel)))
+		h.labels = append(h.labels, label)
+		h.labelWidth = max(h.labelWidth, uniseg.StringWidth(label))
+	}
+	room := h.Width - h.labelWidth - h.healthWidth - 2*ColumnGap
+	if room-h.keysWidth < min(epochs, fewestEpochs) {
+		h.keysWidth = 0
+	}
+	h.shown = min(epochs, max(room-h.keysWidth, 1))
+	h.skipped = epochs - h.shown
+}
+
+func (h *chart) hasBothSources() bool {
+	return h.sources[wire.EpochSourceChain] && h.sources[wire.EpochSourceSigned]
+}
+
+func (h *chart) name(row wire.EpochRow, withNamespace bool) string {
+	name := row.Object.Name
+	switch {
+	case row.Object.Kind == wire.ObjectKindKey:
+		name = strings.TrimSuffix(Abbreviated(name), "…")
+	case row.Object.Kind == wire.ObjectKindPool:
+		name = "pool " + name
+	case withNamespace:
+		name = row.Object.Namespace + "/" + name
+	}
+	if h.hasBothSources() && row.Source == wire.EpochSourceSigned {
+		name += signedOnly
+	}
+	return OneLine(name)
+}
+
+// ending shortens a name from its start, because the names of pods differ in their last characters.
+func (h *chart) ending(name string, width int) string {
+	if uniseg.StringWidth(name) <= width {
+		return name
+	}
+	rest := []rune(name)
+	for len(rest) > 0 && uniseg.StringWidth(string(rest)) >= width {
+		rest = rest[1:]
+	}
+	return h.either("…", "~") + string(rest)
+}
+
+func (h *chart) either(unicode, ascii string) string {
+	if h.Unicode {
+		return unicode
+	}
+	return ascii
+}
+
+func (h *chart) line(label, cells, end string) string {
+	return strings.TrimRight(Padded(label, h.labelWidth+ColumnGap)+cells+Padded("", ColumnGap)+end, " ")
+}
+
+func (h *chart) axis() string {
+	const now = "now"
+	oldest := format.Plural(h.shown-1, "epoch") + " ago "
+	if len(oldest)+len(now) > h.shown {
+		oldest = ""
+	}
+	return Padded(oldest, h.shown-len(now)) + now
+}
+
+// leaderAt returns the last leader of a column's epoch. Its name is empty if there was none.
+func (h *chart) leaderAt(column int) (name string, known bool) {
+	end := h.grid.Start.Add(time.Duration(int64(h.skipped+column+1)*h.grid.EpochSeconds) * time.Second)
+	for _, span := range slices.Backward(h.grid.Leaders) {
+		if span.Since.Before(end) {
+			return span.Name, true
+		}
+	}
+	return "", false
+}
+
+// leaders draws a line for each leader, and a stroke in the epoch in which the next one took over.
+func (h *chart) leaders() string {
+	type stretch struct {
+		name    string
+		columns int
+	}
+	var stretches []stretch
+	var text strings.Builder
+	for column := range h.shown {
+		name, known := h.leaderAt(column)
+		last := len(stretches) - 1
+		switch {
+		case !known:
+			text.WriteString(" ")
+		case last >= 0 && stretches[last].name == name:
+			stretches[last].columns++
+		default:
+			stretches = append(stretches, stretch{name, 1})
+		}
+	}
+	for i, s := range stretches {
+		if i > 0 {
+			text.WriteString(h.either("┤", "|"))
+			s.columns--
+		}
+		label := cmp.Or(OneLine(s.name), "none") + " "
+		if uniseg.StringWidth(label) > s.columns {
+			label = ""
+		}
+		filler := h.either("─", "-")
+		if s.name == "" {
+			filler = " "
+		}
+		text.WriteString(label + strings.Repeat(filler, s.columns-uniseg.StringWidth(label)))
+	}
+	return text.String()
+}
+
+func (h *chart) cells(row wire.EpochRow) string {
+	marks := slices.Repeat([]mark{markUnknown}, h.skipped+h.shown)
+	copy(marks, Each(row.Cells, markOf))
+	var text strings.Builder
+	for rest := marks[h.skipped:]; len(rest) > 0; {
+		m := rest[0]
+		alike := 1
+		for alike < len(rest) && rest[alike] == m {
+			alike++
+		}
+		h.used[m] = true
+		text.WriteString(h.Paint(m.style, strings.Repeat(h.either(m.unicode, m.ascii), alike)))
+		rest = rest[alike:]
+	}
+	return text.String()
+}
+
+func (h *chart) health(o wire.ObjectHealth) string {
+	state := h.Paint(healthStyles[o.Health.State], o.Health.State.Label())
+	if h.keysWidth == 0 {
+		return state
+	}
+	return Padded(format.Plural(o.Keys, "key"), h.keysWidth) + state
+}
+
+// legend explains the marks that the cells have used.
+func (h *chart) legend() (lines []string) {
+	room := 0
+	for _, m := range allMarks {
+		if !h.used[m] {
+			continue
+		}
+		entry := h.Paint(m.style, h.either(m.unicode, m.ascii)) + " " + m.meaning
+		width := len("# " + m.meaning)
+		if room < ColumnGap+width {
+			lines = append(lines, entry)
+			room = h.Width - width
+			continue
+		}
+		lines[len(lines)-1] += Padded("", ColumnGap) + entry
+		room -= ColumnGap + width
+	}
+	return lines
+}
+
+func (h *chart) sourceText() string {
+	text := fmt.Sprintf("A cell is an epoch of %s", Roughly(time.Duration(h.grid.EpochSeconds)*time.Second))
+	switch {
+	case h.hasBothSources():
+		return text + ", and shows what reached the chain (" + signedOnly + ": what was signed)."
+	case h.sources[wire.EpochSourceChain]:
+		return text + ", and shows what reached the chain."
+	case h.sources[wire.EpochSourceSigned]:
+		return text + ", and shows what was signed."
+	}
+	return text + "."
+}
+
+// Lines ends a table and adds lines as they are. The caller must have passed texts from servers
+// through [OneLine].
+func (g *Grid) Lines(lines ...string) {
+	_ = g.Flush()
+	if g.rowsOnly {
+		return
+	}
+	for _, line := range lines {
+		fmt.Fprintln(g.w, line)
+	}
+	_ = g.w.Flush()
+}
