@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -133,10 +134,11 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 		keys += len(p.holding.Keys)
 	}
 	open := v.openPods(s, pods, keys)
-	problems := v.cfg.Overview.PodProblems(v.call.Caller)
+	health := v.healthOf(overview.Filter{Namespace: s.namespace})
 	for _, p := range pods {
 		row := v.podRow(s, p, slices.Contains(open, podName(p.Pod)))
-		v.showSigning(&row, p, problems[row.FullName])
+		row.Health = health[row.FullName]
+		v.showSigning(&row, p)
 		row.Toggle = v.Link("open", toggled(open, row.FullName))
 		row.Group = groups[p.GetNamespace()]
 		delete(groups, p.GetNamespace())

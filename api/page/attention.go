@@ -7,8 +7,6 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/page/action"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // attentionRow is an attention item with its button. The button is a link, opens a dialog, or copies a value.
@@ -43,17 +41,9 @@ func (v *visit) Needs() attentionRows {
 	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
-// needsOf returns all items about a key's or pod's objects, and about the pauses that would cover it.
-func (v *visit) needsOf(objects []string, pauses []*fsmpb.PauseTarget) (rows attentionRows) {
-	for _, t := range pauses {
-		objects = append(objects, fsm.TargetName(t))
-	}
-	for _, item := range v.cfg.Overview.AttentionOf(v.call.Caller, objects...).Items {
-		isCloud := item.Area == wire.AreaClouds
-		isPoolNamedAll := item.Object == fsm.TargetName(fsm.AllTarget()) && attention.Of(item) != attention.SigningPaused
-		if item.Object == "" || isCloud || isPoolNamedAll {
-			continue
-		}
+// needsOf returns the items of a key's or pod's page, without links that lead back to it.
+func (v *visit) needsOf(items []wire.AttentionItem) (rows attentionRows) {
+	for _, item := range items {
 		row := v.attentionRowOf(item)
 		row.Link = ""
 		rows.First = append(rows.First, row)

@@ -24,6 +24,14 @@ func missedChart(times, missed []float64) (string, error) {
 	return chartData(times, missed)
 }
 
+// HasDuties reports whether the overview's card of duties has more to say than one line.
+func (v *visit) HasDuties() bool {
+	day := v.ChainDuties.Day
+	counted := v.Duties.Signed+v.Duties.Missed > 0 || day.Attested+day.MissedAttestations > 0
+	ofChain := len(v.Confirmations)+len(v.Chain.ScheduledForks) > 0 || v.Chain.NotFinalizing
+	return counted || ofChain || v.Duties.SilentKeys > 0
+}
+
 func (v *visit) DutyChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.Duties.Hours {

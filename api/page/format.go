@@ -27,12 +27,13 @@ var formats = template.FuncMap{
 	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },
-	"words": words, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod,
+	"words": words, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod, "poolAddress": address.Pool,
 	"add":    func(a, b int64) int64 { return a + b },
-	"member": memberStatus, "poolPod": poolPodStatus, "results": resultsOf, "state": stateWord, "parts": parts,
+	"member": memberStatus, "health": healthStatus, "results": resultsOf, "state": stateWord, "parts": parts,
 }
 
-// status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, lead, warn or bad.
+// status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, paused,
+// unknown, lead, warn or bad.
 type status struct{ Shape, Word string }
 
 // number formats a non-negative integer with thousands separators.

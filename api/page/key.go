@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -18,8 +19,10 @@ import (
 
 // keyPage is the page of one key. Key is what the API gives this caller, and so what `keysteward keys show` prints.
 type keyPage struct {
-	Key wire.Key
-	Row keyRow
+	Key    wire.Key
+	Row    keyRow
+	Health wire.Health
+	Grid   *grid
 	// WithoutLeader is set if the facts that only the leader knows are missing.
 	WithoutLeader bool
 	Needs         attentionRows
@@ -43,7 +46,10 @@ func (v *visit) key() (any, error) {
 		return nil, err
 	}
 	v.View.Title = "Key " + short(page.Row.Pubkey)
-	page.Needs = v.needsOf([]string{page.Row.Pubkey}, v.state.TargetsOf(k.GetHolder(), k))
+	filter := overview.Filter{Key: k.GetPubkey()}
+	page.Health = v.healthOf(filter)[page.Row.Pubkey]
+	page.Grid = v.gridOf(filter)
+	page.Needs = v.needsOf(page.Health.Items)
 	own := fsm.KeyTarget(k.GetPubkey())
 	hasButton := slices.ContainsFunc(page.Needs.First, func(n attentionRow) bool { return n.Object == fsm.TargetName(own) })
 	page.MayResume = v.state.Pause(own) != nil && !hasButton && v.mayResume(fsm.TargetName(own))

@@ -14,9 +14,11 @@ import (
 )
 
 type keyRow struct {
-	Pods                                        []string
-	Pubkey, Pool, Detail                        string
-	Status                                      status
+	Pods                 []string
+	Pubkey, Pool, Detail string
+	State                string
+	// Health is zero for a visitor without sign-in.
+	Health                                      wire.Health
 	Index, Validator, Explorer, Balance, Signed string
 	MayRetire, MayPause                         bool
 	// Linked is false for a visitor without sign-in, who cannot open the pages of keys and pods.
@@ -24,17 +26,17 @@ type keyRow struct {
 }
 
 var keyStates = [...]struct {
-	shape, filter string
-	inAPI         wire.KeyState
+	filter string
+	inAPI  wire.KeyState
 }{
-	fsmpb.KeyState_KEY_STATE_GENERATED:  {"wait", "generated", wire.KeyStateGenerated},
-	fsmpb.KeyState_KEY_STATE_DEPOSITING: {"wait", "depositing", wire.KeyStateDepositing},
-	fsmpb.KeyState_KEY_STATE_FREE:       {"", "free", wire.KeyStateFree},
-	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned", wire.KeyStateHeld},
-	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined", wire.KeyStateResting},
-	fsmpb.KeyState_KEY_STATE_RETIRED:    {"off", "retired", wire.KeyStateRetired},
-	fsmpb.KeyState_KEY_STATE_OFFERED:    {"wait", "offered", wire.KeyStateOffered},
-	fsmpb.KeyState_KEY_STATE_SHARED:     {"", "shared", wire.KeyStateShared},
+	fsmpb.KeyState_KEY_STATE_GENERATED:  {"generated", wire.KeyStateGenerated},
+	fsmpb.KeyState_KEY_STATE_DEPOSITING: {"depositing", wire.KeyStateDepositing},
+	fsmpb.KeyState_KEY_STATE_FREE:       {"free", wire.KeyStateFree},
+	fsmpb.KeyState_KEY_STATE_HELD:       {"assigned", wire.KeyStateHeld},
+	fsmpb.KeyState_KEY_STATE_RESTING:    {"quarantined", wire.KeyStateResting},
+	fsmpb.KeyState_KEY_STATE_RETIRED:    {"retired", wire.KeyStateRetired},
+	fsmpb.KeyState_KEY_STATE_OFFERED:    {"offered", wire.KeyStateOffered},
+	fsmpb.KeyState_KEY_STATE_SHARED:     {"shared", wire.KeyStateShared},
 }
 
 // stateWord returns the word of `keysteward status` for a value of the parameter state. Released links and CSV files have the value
@@ -52,14 +54,17 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	state := keyStates[k.GetState()]
 	row := keyRow{
 		Pubkey: httpserver.Hex(k.GetPubkey()), Pods: pods, Pool: v.poolLabel(fsm.PoolID(k)),
-		Status:    status{state.shape, stateWord(state.filter)},
+		State:     stateWord(state.filter),
 		Detail:    strings.TrimSuffix(conditions.RetiredReason(k)+": "+k.GetRetiredDetail(), ": "),
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
 		Linked:    v.SignedIn(),
 	}
-	v.showPause(&row, k)
+	if v.SignedIn() {
+		row.Health = v.cfg.Overview.HealthOfKey(v.call.Caller, v.state, k)
+		row.MayPause = v.mayPauseKey(k)
+	}
 	if row.Validator != "" {
 		row.Index = strconv.FormatUint(k.GetValidatorIndex(), 10)
 	}

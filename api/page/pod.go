@@ -4,15 +4,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // podPage is the page of the pods with one name. A pod that the caller may not see looks like one without keys.
 type podPage struct {
 	FullName string
+	// Health is zero for a pod without keys and requests.
+	Health wire.Health
+	Grid   *grid
 	// Parts has more than one entry if the pod serves several pools, or if its successor has the same name.
 	Parts    []podPart
 	Needs    attentionRows
@@ -40,7 +42,7 @@ func (v *visit) pod() (any, error) {
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
 	pods := slices.DeleteFunc(s.visiblePods(), func(p pod) bool { return podName(p.Pod) != page.FullName })
 	v.addParts(page, s, pods)
-	page.Needs = v.needsOfPods(page.FullName, pods)
+	v.addHealth(page, overview.Filter{Namespace: namespace, Pod: name})
 	for _, r := range v.SigningRefusals {
 		if r.Namespace == namespace && r.Pod == name {
 			page.Refusals = append(page.Refusals, r)
@@ -53,11 +55,10 @@ func (v *visit) pod() (any, error) {
 }
 
 func (v *visit) addParts(page *podPage, s *search, pods []pod) {
-	problems := v.cfg.Overview.PodProblems(v.call.Caller)[page.FullName]
 	for _, p := range pods {
 		part := podPart{podRow: v.podRow(s, p, false)}
 		v.explain(&part.podRow, p)
-		v.showSigning(&part.podRow, p, problems)
+		v.showSigning(&part.podRow, p)
 		if p.holding.PoolPod != nil {
 			part.Shared = v.poolPod(p)
 			part.Results = resultsOf([]wire.PoolPod{part.Shared})
@@ -69,15 +70,13 @@ func (v *visit) addParts(page *podPage, s *search, pods []pod) {
 	}
 }
 
-func (v *visit) needsOfPods(fullName string, pods []pod) attentionRows {
-	objects := []string{fullName}
-	pauses := []*fsmpb.PauseTarget{fsm.ParseTarget("pod " + fullName)}
-	for _, p := range pods {
-		objects = append(objects, p.GetUid())
-		if p.holding.PoolPod != nil { // The chain does not say which pod has missed a shared key's duties.
-			objects = append(objects, v.state.PoolName(p.pool()))
-		}
-		pauses = append(pauses, fsm.TargetsOfPod(p.Pod, v.state.PoolName(p.pool()))...)
+func (v *visit) addHealth(page *podPage, f overview.Filter) {
+	health, found := v.healthOf(f)[page.FullName]
+	if !found { // Such a pod can still be paused, or ask for signatures.
+		items := v.cfg.Overview.AttentionOf(v.call.Caller, page.FullName, "pod "+page.FullName).Items
+		health.Items = slices.DeleteFunc(items, func(it wire.AttentionItem) bool { return it.Area == wire.AreaClouds })
 	}
-	return v.needsOf(objects, pauses)
+	page.Health = health
+	page.Needs = v.needsOf(health.Items)
+	page.Grid = v.gridOf(f)
 }

@@ -19,9 +19,11 @@ type podRow struct {
 	// Group has the totals of a namespace. It is set only in the table row of the namespace's first pod.
 	Group                                   *group
 	Name, FullName, UID, Node, Pool, Toggle string
-	Status                                  status
-	Validators, Balance, Signed, Signs      string
-	Since                                   time.Time
+	// State is that of the allocation, such as "Held". Health is zero for a visitor without sign-in.
+	State                              string
+	Health                             wire.Health
+	Validators, Balance, Signed, Signs string
+	Since                              time.Time
 
 	Open bool
 	Keys []keyRow
@@ -36,7 +38,7 @@ type podRow struct {
 func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	h := p.holding
 	row := podRow{
-		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, Status: v.podStatus(p), Open: open,
+		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
 		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
 	waitsForRemoteKeys := h.Pod == nil && p.request.GetRemote()
@@ -87,20 +89,18 @@ func (v *visit) poolPod(p pod) wire.PoolPod {
 	return wire.PoolPod{State: state, Working: state != "silent" && stored.GetWork() == fsmpb.PoolPod_WORK_WORKING}
 }
 
-func (v *visit) podStatus(p pod) status {
-	switch a := p.holding.Allocation; {
+func (v *visit) podState(p pod) string {
+	switch {
 	case p.holding.PoolPod != nil:
-		return poolPodStatus(v.poolPod(p))
-	case p.is("quarantined") && a.GetProof() == nil:
-		return status{"warn", "Quarantined"}
+		return capital(v.poolPod(p).State)
 	case p.is("quarantined"):
-		return status{"wait", "Quarantined"}
+		return "Quarantined"
 	case p.request != nil:
-		return status{"wait", "Waits for keys"}
-	case a.GetCode() != "":
-		return status{"warn", "Terminating"}
+		return "Waits for keys"
+	case p.holding.Allocation.GetCode() != "":
+		return "Terminating"
 	}
-	return status{"", "Held"}
+	return "Held"
 }
 
 func (v *visit) explain(row *podRow, p pod) {

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 )
@@ -26,6 +25,9 @@ type poolList struct {
 type poolSection struct {
 	wire.Pool
 
+	Health wire.Health
+	Needs  attentionRows
+	Grid   *grid
 	Total  int64
 	States []keyCount
 	// PodCount counts all pods of the pool, both those with their own allocation and those that share keys. MorePods is the
@@ -33,9 +35,13 @@ type poolSection struct {
 	PodCount, MorePods int
 	Day                wire.PoolDay
 	Upcoming           []wire.Proposal
-	Pause              *poolPause
 	MayPause           bool
+
+	health healthIndex
 }
+
+// HealthOf returns the health of one of the pool's pods.
+func (s *poolSection) HealthOf(p wire.PoolPod) wire.Health { return s.health[p.Namespace+"/"+p.Pod] }
 
 // keyCount is the number of a pool's keys in one state, with a link to the list of those keys.
 type keyCount struct {
@@ -43,18 +49,19 @@ type keyCount struct {
 	Count       int64
 }
 
-type poolPause struct {
-	By, Reason string
-	Since      time.Time
-	// All is true for a pause of the whole cluster.
-	All bool
-}
-
 func (v *visit) pools() (any, error) {
 	all := v.Keys.Pools
 	if all == nil && !v.Limited() {
 		all = []wire.Pool{{Name: fsm.DefaultPool, Keys: v.Keys.Counts}}
 	}
+	if name := v.Param("open"); name != "" {
+		all = slices.DeleteFunc(slices.Clone(all), func(p wire.Pool) bool { return p.Name != name })
+		if len(all) == 0 {
+			return nil, problem.New(problem.NotFound, "pool %s does not exist, or you have no access to it", problem.Quote(name))
+		}
+		v.View.Title = "Pool " + name
+	}
+	health := v.healthOf(overview.Filter{Pool: v.Param("open")})
 	holders := map[string]int{}
 	for h := range v.call.Shares().Holdings(v.state) {
 		if h.PoolPod == nil && h.Serves() {
@@ -70,19 +77,26 @@ func (v *visit) pools() (any, error) {
 			break
 		}
 		p.Credentials = credentials[v.state.Pool(p.Name).GetId()]
-		if section := v.poolSection(p, holders[p.Name]); section.Total > 0 || p.Name != fsm.DefaultPool {
+		if section := v.poolSection(p, holders[p.Name], health); section.Total > 0 || p.Name != fsm.DefaultPool {
 			list.Pools = append(list.Pools, section)
 		}
 	}
 	return list, nil
 }
 
-func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
-	s := poolSection{Pool: p, PodCount: holders + len(p.Pods), MorePods: max(0, len(p.Pods)-poolRows)}
-	// The pods that do not work well come first, so that a long list does not hide them.
+func (v *visit) poolSection(p wire.Pool, holders int, health healthIndex) poolSection {
+	s := poolSection{
+		Pool: p, PodCount: holders + len(p.Pods), MorePods: max(0, len(p.Pods)-poolRows),
+		Health: health[p.Name], Grid: v.gridOf(overview.Filter{Pool: p.Name}), health: health,
+	}
+	for _, item := range s.Health.Items {
+		s.Needs.First = append(s.Needs.First, v.attentionRowOf(item))
+	}
+	// The pods that do not work come first, so that a long list does not hide them.
+	works := func(pod wire.PoolPod) bool { return s.HealthOf(pod).State == wire.HealthStateWorking }
 	s.Pods = slices.Concat(
-		slices.DeleteFunc(slices.Clone(p.Pods), worksWell),
-		slices.DeleteFunc(slices.Clone(p.Pods), func(pod wire.PoolPod) bool { return !worksWell(pod) }),
+		slices.DeleteFunc(slices.Clone(p.Pods), works),
+		slices.DeleteFunc(slices.Clone(p.Pods), func(pod wire.PoolPod) bool { return !works(pod) }),
 	)[:len(p.Pods)-s.MorePods]
 	for _, state := range keyStates {
 		if n := p.Keys[string(state.inAPI)]; n > 0 {
@@ -99,31 +113,7 @@ func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
 			s.Upcoming = append(s.Upcoming, next)
 		}
 	}
-	own := v.state.Pause(fsm.PoolTarget(p.Name))
-	if pause := cmp.Or(own, v.state.Pause(fsm.AllTarget())); pause != nil {
-		s.Pause = &poolPause{
-			By: cmp.Or(pause.GetBy(), "the cluster"), Reason: pause.GetReason(), Since: httpserver.Time(pause.GetWallMs()), All: own == nil,
-		}
-	}
-	s.MayPause = s.Pause == nil && v.May("pause")
+	pause := cmp.Or(v.state.Pause(fsm.PoolTarget(p.Name)), v.state.Pause(fsm.AllTarget()))
+	s.MayPause = pause == nil && v.May("pause")
 	return s
-}
-
-func hasFault(p wire.PoolPod) bool { return p.Results != nil && len(p.Results.Faults) > 0 }
-
-func worksWell(p wire.PoolPod) bool { return p.Working && !hasFault(p) }
-
-// poolPodStatus returns the state of a pod of a shared pool, in the words of `keysteward pools get`.
-func poolPodStatus(p wire.PoolPod) status {
-	switch {
-	case p.State == "leaving":
-		return status{"wait", "Leaving"}
-	case p.State != "ready":
-		return status{"warn", capital(p.State)}
-	case hasFault(p):
-		return status{"warn", capital(strings.ReplaceAll(strings.Join(p.Results.Faults, ", "), "-", " "))}
-	case p.Working:
-		return status{"", "Working"}
-	}
-	return status{"wait", "Ready, not working"}
 }

@@ -40,10 +40,12 @@ var allViews = []view{
 	{"activity", "Activity", "/ui/activity", "", allAreas, (*visit).activity},
 }
 
-// objectViews show the key or pod that the parameter `open` names. They are not in the navigation.
+// objectViews are not in the navigation. They show the key or pod that the parameter `open` names,
+// or all rows of the grid.
 var objectViews = []view{
 	{"key", "Key", "/ui/key", wire.AreaKeys, "keys deposits cluster", (*visit).key},
 	{"pod", "Pod", "/ui/pod", wire.AreaKeys, "keys deposits cluster", (*visit).pod},
+	{"epochs", "Epochs", epochsPath, wire.AreaKeys, "keys deposits cluster", (*visit).epochs},
 }
 
 // Views returns the entries of the navigation, which has none for a product that is not in use.
@@ -163,6 +165,9 @@ func (v *visit) RestoreOpen() bool        { return v.state.RestoreOpen() }
 
 // Section returns the path of the navigation's entry that the view belongs to.
 func (v *visit) Section() string {
+	if v.View.Path == epochsPath {
+		return home
+	}
 	if slices.ContainsFunc(objectViews, func(o view) bool { return o.Name == v.View.Name }) {
 		return "/assignments"
 	}

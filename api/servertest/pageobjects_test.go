@@ -41,8 +41,9 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	key := h.reusedKey()
 	h.activate(key, 4711)
 	admin := bearing(h.tokens[access.RoleAdmin])
-	require.Regexp(t, "(?s)Retire….*Holder default/present Seed index 0 m/12381/3600/0/0/0 Fencing token .*Remote signing Refused.*"+
-		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0",
+	require.Regexp(t, "(?s)Retire… Not known .*Holder default/present .*Remote signing Refused.*"+
+		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0"+
+		".*Identifiers Public key "+key+" Seed index 0 m/12381/3600/0/0/0 Fencing token",
 		h.pageWords("/ui/key?open="+key, admin))
 	require.Contains(t, h.pageText("/ui/key?open="+key, admin), `href="/ui/pod?open=default/former"`)
 	require.Contains(t, h.pageWords("/ui/pod?open=default/former"), "It has no keys and no pending request")
@@ -142,7 +143,7 @@ func TestPageOfAPodHasItsItemAmongManySimilarOnes(t *testing.T) {
 		for _, r := range refusals {
 			page := h.pageWords("/ui/pod?open=default/" + r.Pod)
 			require.Regexp(h, r.Pod+" gets no signatures.*Refused requests to the signer.*Malformed 1", page)
-			require.Equal(h, 1, strings.Count(page, "gets no signatures"))
+			require.Equal(h, 1, strings.Count(h.pageText("/ui/pod?open=default/"+r.Pod), `class="since"`), "only its own item")
 		}
 	})
 }

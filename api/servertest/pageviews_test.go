@@ -22,6 +22,7 @@ import (
 
 var pageViews = []string{
 	"/ui/overview", "/assignments", "/assignments?by=key", "/ui/pools", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity",
+	"/ui/epochs",
 }
 
 func (h *harness) pageText(target string, options ...requestOption) string {
@@ -161,10 +162,11 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 		h.reporting()(overview.Report{Refusals: refusals})
 
 		page := h.pageText("/ui/assignments")
-		require.Equal(h, failing, strings.Count(page, `"s warn">Signing failed<`))
-		require.Equal(h, 1, strings.Count(page, `"s ">Held<`))
+		require.Equal(h, failing, len(regexp.MustCompile(`>(Degraded|Failing)<`).FindAllString(page, -1)))
+		require.Equal(h, failing+1, strings.Count(page, `c1">Held<`))
 		public := h.do("", http.MethodGet, "/assignments", "", header("Accept", browser)).Body.String()
-		require.Equal(h, failing+1, strings.Count(public, `"s ">Held<`), "problems are not public")
+		require.Equal(h, failing+1, strings.Count(public, `"state">Held<`))
+		require.NotRegexp(h, "Health|Degraded|Failing", public, "problems are not public")
 	}, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
 }
 

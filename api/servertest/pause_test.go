@@ -251,7 +251,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 
 		operator := bearing(h.tokens[access.RoleOperator])
 		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`, h.pageText("/ui/overview", operator))
-		require.Regexp(h, `(?s)Pause signing.*Misses duties.*0 of 2 attestations`, h.pageText("/ui/pod?open=default/web", operator))
+		require.Regexp(h, `(?s)Pause signing.*Failing.*0 of 2 attestations`, h.pageText("/ui/pod?open=default/web", operator))
 
 		refusing.Refusals = []wire.SigningRefusals{{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now}}
 		own.Store(&refusing)

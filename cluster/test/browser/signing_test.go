@@ -69,7 +69,7 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 
 	b.open("/ui/overview")
 	b.click("Show pod")
-	b.sees("Misses duties", "0 of 4 attestations")
+	b.sees("Failing", "0 of 4 attestations")
 	b.check("duties-missed-pod")
 	b.click("Pause signing")
 	b.sees("Pause signing for pod core/remote-0")
@@ -95,7 +95,7 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	}
 	f.Must(fsmpb.NewCommand(found))
 	b.open("/assignments?by=key")
-	b.sees("Runs elsewhere", "Paused")
+	b.sees("Failing", "Paused")
 	b.check("runs-elsewhere-keys")
 	b.open("/ui/overview")
 	b.sees("A key runs elsewhere", "Imported keys still run elsewhere")

@@ -1,4 +1,4 @@
-// Package address has the addresses of the pages of single keys and pods, for the views and their dialogs.
+// Package address has the addresses of the pages of single keys, pods and pools, for the views and their dialogs.
 package address
 
 import (
@@ -15,6 +15,9 @@ func Key(pubkey string) string { return "/ui/key?open=" + url.QueryEscape(pubkey
 func Pod(name string) string {
 	return "/ui/pod?open=" + strings.ReplaceAll(url.QueryEscape(name), "%2F", "/")
 }
+
+// Pool returns the address of a pool's page.
+func Pool(name string) string { return "/ui/pools?open=" + url.QueryEscape(name) }
 
 // OfTarget returns the address of the key or pod that a pause names, or "" for a pool and for all keys.
 func OfTarget(t *fsmpb.PauseTarget) string {

@@ -57,7 +57,7 @@ function render(next, requested) {
   const label = reading ? keepRows(shown, table) : "";
   Object.assign(find("#reveal"), { textContent: label, hidden: !label });
 
-  const state = (row) => row && (row.querySelector(".s, .now")?.textContent ?? "");
+  const state = (row) => row && [...row.querySelectorAll(".s, .state, .now")].map((part) => part.textContent).join();
   const changed = comparable ? [...table.tBodies].filter((row) => state(row) !== state(document.getElementById(row.id))) : [];
   Idiomorph.morph(find("#main"), next, {
     callbacks: {

@@ -1,0 +1,216 @@
+package page
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/page/internal/address"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const (
+	// gridRows limits a grid that shares its view with other things.
+	gridRows = 12
+	// phoneEpochs is the number of cells that style.css leaves on a narrow screen.
+	phoneEpochs = 24
+
+	epochsPath = "/ui/epochs"
+)
+
+// grid is a [wire.EpochGrid] as the page draws it.
+type grid struct {
+	Rows []gridRow
+	// Wide and Narrow are the leader's row and the axis for the two widths of the screen.
+	Wide, Narrow timeline
+	// Leader is the latest leader's name, and LeaderSummary the row's text for screen readers.
+	Leader, LeaderSummary string
+	Signed, OnChain       bool
+	// More counts the rows after these, and MoreLink is the address of all rows.
+	More     int
+	MoreLink string
+}
+
+type gridRow struct {
+	wire.ObjectHealth
+
+	Label, Link, Source, Summary string
+	Cells                        []gridCell
+}
+
+type gridCell struct{ Class, Title string }
+
+var (
+	cellWords = map[wire.EpochState]string{
+		wire.EpochStateDone: "done", wire.EpochStatePartly: "partly done", wire.EpochStateMissed: "missed",
+		wire.EpochStatePaused: "paused", wire.EpochStateRunning: "running", wire.EpochStateUnknown: "not known",
+	}
+	sourceWords = map[wire.EpochSource]string{wire.EpochSourceSigned: "signed", wire.EpochSourceChain: "on chain"}
+)
+
+// newGrid returns nil for a grid without cells.
+func newGrid(g wire.EpochGrid) *grid {
+	if len(g.Rows) == 0 || len(g.Rows[0].Cells) == 0 {
+		return nil
+	}
+	epochs := len(g.Rows[0].Cells)
+	drawn := &grid{
+		Wide: newTimeline(g, epochs), Narrow: newTimeline(g, min(epochs, phoneEpochs)),
+		LeaderSummary: leaderSummary(g.Leaders), More: max(0, g.TotalRows-len(g.Rows)), MoreLink: epochsPath,
+	}
+	for _, l := range g.Leaders {
+		drawn.Leader = l.Name
+	}
+	times := make([]string, epochs)
+	for i := range times {
+		times[i] = fmt.Sprintf("Epoch %s, %s: ", number(g.FirstEpoch+int64(i)), clockTime(epochStart(g, i)))
+	}
+	for _, r := range g.Rows {
+		drawn.Rows = append(drawn.Rows, gridRowOf(r, times))
+		drawn.Signed = drawn.Signed || r.Source == wire.EpochSourceSigned
+		drawn.OnChain = drawn.OnChain || r.Source == wire.EpochSourceChain
+	}
+	return drawn
+}
+
+func epochStart(g wire.EpochGrid, cell int) time.Time {
+	return g.Start.Add(time.Duration(int64(cell)*g.EpochSeconds) * time.Second)
+}
+
+func clockTime(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
+
+func gridRowOf(r wire.EpochRow, times []string) gridRow {
+	name := objectName(r.Object)
+	row := gridRow{ObjectHealth: r.Object, Label: name, Source: sourceWords[r.Source], Summary: r.Summary}
+	switch r.Object.Kind {
+	case wire.ObjectKindPool:
+		row.Label = "Pool " + name
+		row.Link = address.Pool(name)
+	case wire.ObjectKindPod:
+		row.Link = address.Pod(name)
+	case wire.ObjectKindKey:
+		row.Label = short(name)
+	}
+	for i, c := range r.Cells {
+		row.Cells = append(row.Cells, gridCell{Class: cellClass(c), Title: times[i] + cellText(c)})
+	}
+	return row
+}
+
+func cellClass(c wire.EpochCell) string {
+	class := "is-" + string(c.State)
+	switch {
+	case c.LostBlocks > 0:
+		return class + " lost"
+	case c.Blocks > 0:
+		return class + " block"
+	default:
+		return class
+	}
+}
+
+func cellText(c wire.EpochCell) string {
+	text := cmp.Or(cellWords[c.State], cellWords[wire.EpochStateUnknown])
+	if keys := max(c.Expected, c.Attested); keys > 0 {
+		text += ", " + number(c.Attested) + " of " + count(keys, "attestation", "attestations")
+		text += " " + cmp.Or(sourceWords[c.Source], "known")
+	}
+	if c.Blocks > 0 {
+		text += ", " + count(c.Blocks, "block", "blocks")
+	}
+	if c.LostBlocks > 0 {
+		text += ", " + count(c.LostBlocks, "lost block", "lost blocks")
+	}
+	return text
+}
+
+// timeline is the leader's row over the latest epochs.
+type timeline struct {
+	Epochs int
+	Start  time.Time
+	Terms  []term
+}
+
+// term is the time of one leader, or a time without one. Its place is given in percent for an SVG
+// element, because the Content-Security-Policy forbids inline styles.
+type term struct {
+	Name, Title, X, Width string
+	// Change is set if another leader, or none, came before it within the timeline.
+	Change bool
+}
+
+func newTimeline(g wire.EpochGrid, epochs int) timeline {
+	cells := len(g.Rows[0].Cells)
+	line := timeline{Epochs: epochs, Start: epochStart(g, cells-epochs)}
+	end := epochStart(g, cells)
+	place := func(t time.Time) float64 {
+		share := t.Sub(line.Start).Seconds() / max(1, end.Sub(line.Start).Seconds())
+		return 100 * min(1, max(0, share))
+	}
+	for i, l := range g.Leaders {
+		from := place(l.Since)
+		to := 100.0
+		if i+1 < len(g.Leaders) {
+			to = place(g.Leaders[i+1].Since)
+		}
+		if to > from {
+			line.Terms = append(line.Terms, term{
+				Name: l.Name, Title: termText(l), X: percent(from), Width: percent(to - from), Change: len(line.Terms) > 0,
+			})
+		}
+	}
+	return line
+}
+
+func percent(n float64) string { return strconv.FormatFloat(n, 'f', 2, 64) + "%" }
+
+func termText(l wire.LeaderSpan) string {
+	return cmp.Or(l.Name, "No leader") + " from " + clockTime(l.Since)
+}
+
+func leaderSummary(leaders []wire.LeaderSpan) string {
+	text := "Leaders:"
+	for _, l := range leaders {
+		text += " " + termText(l) + "."
+	}
+	return text
+}
+
+// OverviewGrid returns the grid of the overview.
+func (v *visit) OverviewGrid() *grid { return newGrid(v.Grid) }
+
+func (v *visit) gridOf(f overview.Filter) *grid {
+	drawn := newGrid(v.cfg.Overview.Grid(v.call.Caller, f, gridRows))
+	if drawn != nil && f.Pool != "" {
+		drawn.MoreLink += "?pool=" + url.QueryEscape(f.Pool)
+	}
+	return drawn
+}
+
+// epochList is one page of all rows of the grid.
+type epochList struct {
+	Grid *grid
+	Next string
+}
+
+func (v *visit) epochs() (any, error) {
+	after, err := v.position()
+	if err != nil {
+		return nil, err
+	}
+	const beyondAllRows = 1 << 24
+	skipped := int(min(httpserver.Int(after), beyondAllRows))
+	g := v.cfg.Overview.Grid(v.call.Caller, overview.Filter{Pool: v.Param("pool")}, skipped+pageRows)
+	var list epochList
+	if g.TotalRows > len(g.Rows) {
+		list.Next = strconv.Itoa(len(g.Rows))
+	}
+	g.Rows = g.Rows[min(skipped, len(g.Rows)):]
+	g.TotalRows = len(g.Rows)
+	list.Grid = newGrid(g)
+	return list, nil
+}

@@ -1,0 +1,59 @@
+package page
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+func exampleGrid(last ...wire.EpochCell) wire.EpochGrid {
+	start := time.Date(2027, time.January, 4, 10, 0, 0, 0, time.UTC)
+	cells := make([]wire.EpochCell, 64)
+	copy(cells[64-len(last):], last)
+	pod := wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: "a", Name: `"><b>`, Health: wire.Health{State: "of-a-later-version"}}
+	return wire.EpochGrid{
+		FirstEpoch: 1000, Start: start, EpochSeconds: 60, TotalRows: 3,
+		Rows: []wire.EpochRow{{Object: pod, Source: wire.EpochSourceChain, Summary: "A sentence.", Cells: cells}},
+		Leaders: []wire.LeaderSpan{
+			{Name: "n1", Since: start.Add(-time.Hour)},
+			{Name: "n2", Since: start.Add(16 * time.Minute)},
+			{Name: "n3", Since: start.Add(52 * time.Minute)},
+		},
+	}
+}
+
+func TestLeadersLineUpWithTheCellsAtBothWidths(t *testing.T) {
+	t.Parallel()
+	drawn := newGrid(exampleGrid())
+	require.Equal(t, []term{
+		{"n1", "n1 from 09:00:00 UTC", "0.00%", "25.00%", false},
+		{"n2", "n2 from 10:16:00 UTC", "25.00%", "56.25%", true},
+		{"n3", "n3 from 10:52:00 UTC", "81.25%", "18.75%", true},
+	}, drawn.Wide.Terms)
+	require.Equal(t, []term{
+		{"n2", "n2 from 10:16:00 UTC", "0.00%", "50.00%", false},
+		{"n3", "n3 from 10:52:00 UTC", "50.00%", "50.00%", true},
+	}, drawn.Narrow.Terms)
+}
+
+func TestGridSaysInWordsWhatItDraws(t *testing.T) {
+	t.Parallel()
+	partly := wire.EpochCell{
+		State: wire.EpochStatePartly, Source: wire.EpochSourceChain, Attested: 3, Expected: 4, Blocks: 2, LostBlocks: 1,
+	}
+	var page strings.Builder
+	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(exampleGrid(partly))))
+	for _, text := range []string{
+		`class="is-partly lost" title="Epoch 1,063, 11:03:00 UTC: partly done, 3 of 4 attestations on chain, 2 blocks, 1 lost block"`,
+		`title="Epoch 1,000, 10:00:00 UTC: not known"`, `aria-label="A sentence."`, `>Not known</span>`,
+		"“On chain” rows", `<a href="/ui/epochs">2 more rows</a>`,
+	} {
+		require.Contains(t, page.String(), text)
+	}
+	require.NotRegexp(t, "<b>|style=|“Signed”", page.String())
+	require.Nil(t, newGrid(wire.EpochGrid{}))
+}

@@ -1,0 +1,51 @@
+package page
+
+import (
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+var healthShapes = map[wire.HealthState]string{
+	wire.HealthStateWorking: "", wire.HealthStateDegraded: "warn", wire.HealthStateFailing: "bad",
+	wire.HealthStatePaused: "paused", wire.HealthStateWaiting: "wait", wire.HealthStateIdle: "off",
+}
+
+func healthStatus(state wire.HealthState) status {
+	shape, known := healthShapes[state]
+	if !known {
+		shape = "unknown"
+	}
+	return status{shape, state.Label()}
+}
+
+// healthIndex has the health of pods by NAMESPACE/NAME, and of pools by their name, which has no
+// slash.
+type healthIndex map[string]wire.Health
+
+// healthOf returns nothing to a visitor without sign-in, because problems are not public.
+func (v *visit) healthOf(f overview.Filter) healthIndex {
+	if !v.SignedIn() {
+		return nil
+	}
+	index := healthIndex{}
+	for _, o := range v.cfg.Overview.Health(v.call.Caller, f) {
+		index[objectName(o)] = o.Health
+	}
+	return index
+}
+
+func objectName(o wire.ObjectHealth) string {
+	if o.Kind == wire.ObjectKindPod {
+		return o.Namespace + "/" + o.Name
+	}
+	return o.Name
+}
+
+// HasTrouble reports whether the worst pool or pod misses duties. Its item can come later.
+func (v *visit) HasTrouble() bool {
+	if len(v.Grid.Rows) == 0 {
+		return false
+	}
+	worst := v.Grid.Rows[0].Object.Health.State
+	return worst == wire.HealthStateFailing || worst == wire.HealthStateDegraded
+}
