@@ -191,7 +191,11 @@ func TestHealthHasItemsThatHaveAStandIn(t *testing.T) {
 
 func TestHealthOfTwins(t *testing.T) {
 	t.Parallel()
-	const firstPod, secondPod, pool = "namespace=ns&pod=first", "namespace=ns&pod=second", "pool=main"
+	const (
+		firstPod  = "namespace=ns&pod=first"
+		secondPod = "namespace=ns&pod=second"
+		pool      = "pool=main"
+	)
 	key := "key=" + httpserver.Hex(simKey(0))
 	scenario := func(name string, test func(w *twinWorld, first, second *twin)) {
 		withTwins(t, name, func(w *twinWorld, first, second *twin) {

@@ -69,6 +69,8 @@ type Cluster struct {
 	PageSize int
 	// Beacon is the beacon node of all servers. It may be nil.
 	Beacon *BeaconNode
+	// Genesis, if set, starts a chain with epochs of [Epoch], by whose clock the servers judge duties.
+	Genesis time.Time
 	// Validity returns the start and the lifetime of a new client certificate. If it is nil, a certificate is valid for one
 	// hour, starting a minute ago.
 	Validity func() (from time.Time, life time.Duration)

@@ -82,6 +82,11 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 		cfg.Validators.Stakes = &stake.Planner{}
 		cfg.Validators.Stakes.Network = validator.Network{Name: "custom", ChainID: ChainID, ForkVersion: [4]byte(hexutil.MustDecode(ForkVersion))}
 	}
+	if !m.c.Genesis.IsZero() {
+		cfg.Validators.Chain.GenesisTime = m.c.Genesis
+		cfg.Overview.Genesis = m.c.Genesis
+		cfg.Overview.Epoch = Epoch
+	}
 	if m.c.Beacon != nil {
 		cfg.Validators.Beacon = m.c.Beacon
 	}
