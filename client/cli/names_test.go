@@ -36,7 +36,7 @@ func withEveryKind(t *testing.T) shell {
 // After " ! " stands the cluster's refusal of a command that has found its object.
 var nameUses = map[string][]string{
 	"assignments": {
-		"get pod NAME", "assignments NAME", "assignments --pod NAME", "keys list --pod NAME", "deposits list --pod NAME",
+		"get pod NAME", "describe pod NAME", "assignments NAME", "assignments --pod NAME", "keys list --pod NAME", "deposits list --pod NAME",
 		"allocate --pod NAME --pod-uid uid --keys 2 --remote-signer --layout teku --out FOLDER", "tokens create p --pod NAME --max-keys 1",
 		"pause --pod NAME --reason x", "resume --pod NAME", "release --pod NAME",
 	},
@@ -154,7 +154,8 @@ func TestEveryListHasUsesOfItsNames(t *testing.T) {
 		covered[cmd] = true
 	}
 	for commands := []*cobra.Command{root}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
-		if cmd := commands[0]; cmd.Flags().Lookup("no-headers") != nil && cmd.Parent().Name() != "get" {
+		cmd := commands[0]
+		if cmd.Flags().Lookup("no-headers") != nil && cmd.Parent().Name() != "get" && cmd.Parent().Name() != "describe" {
 			require.True(t, covered[cmd], "add %s to nameUses", cmd.CommandPath())
 		}
 	}
