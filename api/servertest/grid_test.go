@@ -1,10 +1,8 @@
 package servertest
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -168,16 +166,4 @@ func TestGridNeedsAClockAndValidParameters(t *testing.T) {
 	for _, limit := range []string{"0", "1001", "many"} {
 		requireProblem(t, h.get("/v1/epochs?limit="+limit), 400, problem.InvalidField, "limit")
 	}
-}
-
-func TestLeaderTellsMembersTheResultsOfAKey(t *testing.T) {
-	t.Parallel()
-	leader := overview.KeyEpochs(func(index uint64) beacon.RecentDuties {
-		return beacon.RecentDuties{Epoch: index, Missed: 1 << 63}
-	})
-	answer := httptest.NewRecorder()
-	leader.ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodPost, overview.KeyEpochsPath+"?index=7", nil))
-	var got beacon.RecentDuties
-	require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &got))
-	require.Equal(t, leader(7), got)
 }

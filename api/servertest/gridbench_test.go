@@ -19,7 +19,8 @@ import (
 
 // BenchmarkGrid builds the grid, with the health of each row, for 100,000 keys on 100 pods.
 func BenchmarkGrid(b *testing.B) {
-	const pods, keys = 100, 100_000
+	const pods = 100
+	const keys = 100_000
 	n := newFakeNode()
 	n.RaiseFeatureLevel()
 	for i := range uint64(keys) {

@@ -20,7 +20,8 @@ func heapBytes() float64 {
 
 // BenchmarkLedger lets 100,000 keys on 100 pods attest. An operation is one epoch.
 func BenchmarkLedger(b *testing.B) {
-	const pods, keys = 100, 100_000
+	const pods = 100
+	const keys = 100_000
 	w := newWorld(b, keys)
 	w.signedBy = nil
 	var observing, reading time.Duration

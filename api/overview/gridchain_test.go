@@ -1,0 +1,28 @@
+package overview
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func TestMemberAsksTheLeaderForTheResultsOfAKey(t *testing.T) {
+	t.Parallel()
+	ask := func(leader http.Handler) beacon.RecentDuties {
+		server := httptest.NewServer(leader)
+		defer server.Close()
+		return NewReports(nil, server.Client().Transport).askForKey(server.Listener.Addr().String(), 70)
+	}
+	got := ask(KeyEpochs(func(index uint64) beacon.RecentDuties {
+		return beacon.RecentDuties{Epoch: index, Attested: 1, Missed: 1 << 63, MissedBlocks: 1}
+	}))
+	require.Equal(t, chainResult{attested: 1, lostBlocks: 1}, resultOfKey(got, 70))
+	require.Equal(t, chainResult{missed: 1}, resultOfKey(got, 7))
+	require.Zero(t, resultOfKey(got, 6))
+	require.Zero(t, resultOfKey(got, 71))
+	require.Zero(t, ask(http.NotFoundHandler()), "a leader of version 0.9.0")
+}
