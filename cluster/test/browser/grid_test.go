@@ -33,7 +33,7 @@ func (b *tab) seesRow(name, pattern string) {
 func (b *tab) awaitDone(name string, epochs int) {
 	b.Helper()
 	for n := range epochs {
-		b.seesRow(name, fmt.Sprintf("(d.*){%d} ", n+1))
+		b.seesRow(name, fmt.Sprintf("^([^d ]*d){%d}", n+1))
 	}
 }
 
