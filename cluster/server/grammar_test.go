@@ -83,7 +83,9 @@ func TestGrammarGetTakesEveryKindInSingularAndPlural(t *testing.T) {
 			kind := subcommand(get, word)
 			require.NotNil(t, kind, "get %s", word)
 			require.NoError(t, kind.ValidateArgs(nil))
-			require.NoError(t, kind.ValidateArgs([]string{"name"}))
+			if singular != "event" { // Events have no names.
+				require.NoError(t, kind.ValidateArgs([]string{"name"}))
+			}
 		}
 	}
 }
