@@ -6458,7 +6458,7 @@ components:
         pools: {type: array, items: {$ref: "#/components/schemas/Pool"}, description: "Absent if there is only the pool `default`."}
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
         pods: {type: integer, description: "Pods that hold keys or are in a shared pool."}
-        brokenPods: {type: integer, description: "Those of them that are silent or have failed. Known for shared pools only."}
+        brokenPods: {type: integer, description: "Those of them whose health is failing."}
         waitingPods: {type: integer, description: "Pods with a pending request."}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}, description: "The 100 with the most keys, in that order."}
     NamespaceFigures:

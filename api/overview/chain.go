@@ -39,6 +39,8 @@ type silence struct {
 	taken time.Time
 	keys  map[string]bool
 	items []item
+	// due says from which epoch on each silent key of a shared pool is reported.
+	due map[string]uint64
 }
 
 // SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The caller must not change it.
@@ -78,7 +80,9 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	mayHaveEnded := len(s.silence.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
 	isOutdated := epoch != s.silence.epoch || (mayHaveEnded && next.at.Sub(s.silence.taken) >= s.cfg.Epoch/scansAfterOutage)
 	if isOutdated && epoch >= 2 {
+		due := s.silence.due
 		s.silence = findSilence(view, next.lastPaused, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+		s.silence.addShared(&judge{snapshot: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}, due)
 		s.silence.taken = next.at
 	}
 	next.silent = s.silence.keys
@@ -116,6 +120,49 @@ func findSilence(view *fsm.View, paused recentPauses, epoch uint64, since time.T
 		}
 	}
 	return found
+}
+
+// addShared adds the keys of shared pools that have attested and then stopped, by the rule of their
+// health. It does not matter which pod signs, so a handover raises nothing. A pool without a ready
+// pod and an unconfirmed restore have items of their own.
+func (s *silence) addShared(j *judge, dueBefore map[string]uint64) {
+	s.due = make(map[string]uint64)
+	if j.view.RestoreOpen() {
+		return
+	}
+	for pool := range j.view.Pools() {
+		u, pause := j.sharedUser(pool)
+		if pause != nil || u.since.IsZero() {
+			continue
+		}
+		var keys, stopped int
+		for pubkey := range j.view.SharedKeys(pool.GetId()) {
+			k := j.view.Key(pubkey)
+			if k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED {
+				continue
+			}
+			keys++
+			if r := j.resultOf(k, u); r.count[misses] > 0 && s.noteSilent(j, k, r, dueBefore) {
+				s.keys[string(pubkey)] = true
+				stopped++
+			}
+		}
+		if stopped > 0 {
+			s.items = append(s.items, missingPoolItem(pool.GetName(), silentText(stopped, keys)))
+		}
+	}
+}
+
+// noteSilent reports whether a silent key is due. A key that stopped long ago may only just have
+// come into the pool, which the state does not date, so it gets as much time as a new pod.
+func (s *silence) noteSilent(j *judge, k *fsmpb.Key, r results, dueBefore map[string]uint64) bool {
+	due := s.epoch + silentEpochs
+	if j.isRecent(r.firstMiss) {
+		due = s.epoch
+	}
+	due = cmp.Or(dueBefore[string(k.GetPubkey())], due)
+	s.due[string(k.GetPubkey())] = due
+	return s.epoch >= due
 }
 
 // missReason returns why a group of keys missed duties. If the keys did not sign, it uses the members' reports to tell

@@ -35,9 +35,20 @@ func missingItem(p *fsmpb.Pod, text string) item {
 	return it
 }
 
+func missingPoolItem(pool, text string) item {
+	return item{
+		kind: attention.DutiesMissed, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " misses duties",
+		text: text, command: "keysteward assignments",
+		action: "Check that the validator clients of its pods run, and reach a synced beacon node.",
+	}
+}
+
 func silentItem(a *fsmpb.Allocation, keys int) item {
-	return missingItem(a.GetPod(), fmt.Sprintf("%d of its %s got no attestation signed in two epochs.",
-		keys, format.Plural(len(a.GetKeys()), "key")))
+	return missingItem(a.GetPod(), silentText(keys, len(a.GetKeys())))
+}
+
+func silentText(silent, keys int) string {
+	return fmt.Sprintf("%d of its %s got no attestation signed in two epochs.", silent, format.Plural(keys, "key"))
 }
 
 func (s *snapshot) missedText(g beacon.Group, why wire.MissReason) string {
@@ -83,11 +94,7 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 			// Report nothing if no key is failing, or if signing is paused. The second check is needed because Keysteward version
 			// 9b7ab5f5 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
-			items = append(items, item{
-				kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool + " misses duties",
-				text:   s.missedText(g, why),
-				action: "Check that the validator clients of its pods run, and reach a synced beacon node.", command: "keysteward assignments",
-			})
+			items = append(items, missingPoolItem(g.Pool, s.missedText(g, why)))
 		case g.Pod == "":
 			items = append(items, item{
 				kind: attention.KeysIdle, object: g.Pool, concerns: hasPool(g.Pool), title: "Active validators have no pod",

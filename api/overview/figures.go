@@ -178,10 +178,9 @@ func (s *Service) money(f *fsmpb.Funds) wire.Money {
 	return m
 }
 
-// brokenPods counts the caller's pods of shared pools that are silent or have failed.
-func brokenPods(view *fsm.View, caller *access.Caller) (n int) {
-	for m := range view.AllPoolPods() {
-		if isBroken(m) && caller.Sees(m.GetPod().GetNamespace(), m.GetPod().GetName()) {
+func failingPods(objects []wire.ObjectHealth) (n int) {
+	for _, o := range objects {
+		if o.Kind == wire.ObjectKindPod && o.Health.State == wire.HealthStateFailing {
 			n++
 		}
 	}

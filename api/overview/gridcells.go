@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -52,10 +53,24 @@ func (w *window) cellsOfRow(h epochs.Holder) []wire.EpochCell {
 // chainDelay is how many epochs after its own the chain's result of an epoch normally arrives.
 const chainDelay = 2
 
-// awaitChain marks the latest epochs as running if the chain is about to give their results.
+// awaitChain marks the latest epochs as running if the chain is about to give their results. In a
+// row that shows the chain, a signature alone does not make an epoch done.
 func (w *window) awaitChain(cells []wire.EpochCell) {
+	isFromChain := func(c wire.EpochCell) bool { return c.Source == wire.EpochSourceChain }
+	if !slices.ContainsFunc(cells, isFromChain) {
+		return
+	}
+	for i, c := range cells {
+		switch {
+		case c.State != wire.EpochStateDone, isFromChain(c):
+		case i >= len(cells)-1-chainDelay:
+			cells[i].State = wire.EpochStateRunning
+		default:
+			cells[i].State = wire.EpochStateUnknown
+		}
+	}
 	for last := len(cells) - 1; last >= max(0, len(cells)-2-chainDelay); last-- {
-		if cells[last].Source != wire.EpochSourceChain {
+		if !isFromChain(cells[last]) {
 			continue
 		}
 		for i := last + 1; i < len(cells); i++ {

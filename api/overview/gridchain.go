@@ -125,17 +125,17 @@ func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // keyOnChain asks the leader. It returns no results if that fails, as with a leader of 0.9.0.
-func (w *window) keyOnChain(k *fsmpb.Key) beacon.RecentDuties {
-	if len(w.chain) == 0 || k.GetValidatorStatus() == "" {
+func (s *Service) keyOnChain(k *fsmpb.Key) beacon.RecentDuties {
+	if len(s.cfg.Reports.chainEpochs()) == 0 || k.GetValidatorStatus() == "" {
 		return beacon.RecentDuties{}
 	}
-	status := w.node.Status()
-	if status.IsLeader && w.cfg.KeyEpochs != nil {
-		return w.cfg.KeyEpochs(k.GetValidatorIndex())
+	status := s.node.Status()
+	if status.IsLeader && s.cfg.KeyEpochs != nil {
+		return s.cfg.KeyEpochs(k.GetValidatorIndex())
 	}
 	for _, p := range status.Peers {
 		if p.ID == status.LeaderID && !status.IsLeader {
-			return w.cfg.Reports.askForKey(p.Raft, k.GetValidatorIndex())
+			return s.cfg.Reports.askForKey(p.Raft, k.GetValidatorIndex())
 		}
 	}
 	return beacon.RecentDuties{}

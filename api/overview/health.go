@@ -32,6 +32,10 @@ type judge struct {
 	epoch time.Duration
 	// behind is set if this node's state may lack the signatures of a whole epoch.
 	behind bool
+	// heard is when this node last heard from a leader, or zero.
+	heard time.Time
+	// asksLeader is set if a single key is judged. A list would cost one request for each key.
+	asksLeader bool
 	// hasPauses saves a search for each key while nothing is paused.
 	hasPauses bool
 }
@@ -41,6 +45,9 @@ func (s *Service) judge(c *access.Caller, view *fsm.View) *judge {
 	j := &judge{
 		snapshot: s.snapshot(time.Second), service: s, view: view, caller: c, epoch: s.cfg.Epoch,
 		behind: age < 0 || age > max(s.cfg.Epoch, electionGrace).Milliseconds(),
+	}
+	if age >= 0 {
+		j.heard = j.at.Add(-time.Duration(age) * time.Millisecond)
 	}
 	for range view.Pauses() {
 		j.hasPauses = true
@@ -57,6 +64,7 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	}
 	j := s.judge(&c, s.node.View())
 	if f.Key != nil {
+		j.asksLeader = true
 		return j.keyObjects(f.Key)
 	}
 	parts := j.podParts(f)
@@ -66,7 +74,8 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	return list
 }
 
-// HealthOfKey returns the health of a key that the caller may list. It scans no other keys.
+// HealthOfKey returns the health of a key that the caller may list. It is for lists: it scans no
+// other keys, and unlike [Service.Health] it does not ask the leader for the key's own results.
 func (s *Service) HealthOfKey(c access.Caller, view *fsm.View, k *fsmpb.Key) wire.Health {
 	if c.Role == "" {
 		return wire.Health{State: wire.HealthStateUnknown, Reason: "Sign in to see its health."}

@@ -41,6 +41,7 @@ func (j *judge) key(k *fsmpb.Key) wire.Health {
 	} else {
 		u, pause = j.sharedUser(j.view.PoolByID(fsm.PoolID(k)))
 	}
+	j.narrowToKey(u, k)
 	r := j.resultOf(k, u)
 	if r.pause == nil {
 		r = r.pausedBy(pause)
@@ -49,6 +50,26 @@ func (j *judge) key(k *fsmpb.Key) wire.Health {
 		items = append(items, new(widePauseItem(pause)))
 	}
 	return j.conclude(j.byResults(r), slices.Concat(items, j.aroundKey(k, u, r), j.ofSigner(r)))
+}
+
+// narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if the
+// leader knows them.
+func (j *judge) narrowToKey(u *user, k *fsmpb.Key) {
+	if !j.asksLeader || u.onChain.Failing == 0 {
+		return
+	}
+	const lastTwo = 0b11
+	d := j.service.keyOnChain(k)
+	isNew := j.isRecent(later(u.since, j.lastPaused.of(fsm.KeyTarget(k.GetPubkey()))))
+	switch {
+	case d.Epoch < j.chain.Epoch:
+	case d.Attested&1 != 0:
+		u.onChain = beacon.Group{Counts: beacon.Counts{Attested: 1}}
+		u.isOfKey = true
+	case d.Missed&lastTwo == lastTwo && !isNew:
+		u.onChain = beacon.Group{Failing: 1, Why: u.onChain.Why}
+		u.isOfKey = true
+	}
 }
 
 func (j *judge) aroundUnusedKey(k *fsmpb.Key) []*item {
@@ -86,6 +107,9 @@ func (j *judge) aroundKey(k *fsmpb.Key, u *user, r results) []*item {
 	}
 	// A key that has just attested is not among those that miss duties, unless signing is not enough.
 	isCleared := u.remote && j.at.Sub(r.lastSigned) < silentEpochs*j.epoch && u.onChain.Why != beacon.WhyLate
+	if u.isOfKey {
+		isCleared = r.count[attests] > 0
+	}
 	return slices.DeleteFunc(items, func(it *item) bool {
 		missesAttestations := it.kind == attention.DutiesMissed && it.reason != reasonSync
 		return (missesAttestations && isCleared) || it.kind == attention.PodWaiting

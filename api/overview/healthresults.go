@@ -92,6 +92,8 @@ type user struct {
 	since time.Time
 	// onChain has its duties in the last epoch that was read. It is zero if they are not known.
 	onChain beacon.Group
+	// isOfKey is set if onChain has the duties of the one key that is judged.
+	isOfKey bool
 }
 
 func (j *judge) groupOf(h beacon.Holder) beacon.Group {
@@ -120,11 +122,13 @@ func (j *judge) lastAttested(pubkey []byte) time.Time {
 }
 
 // isRecent reports whether fewer than silentEpochs whole epochs have passed since the epoch of t.
-func (j *judge) isRecent(t time.Time) bool {
+func (j *judge) isRecent(t time.Time) bool { return j.wasRecent(t, j.at) }
+
+func (j *judge) wasRecent(t, at time.Time) bool {
 	if t.IsZero() || j.epoch == 0 {
 		return false
 	}
-	return j.at.Sub(j.genesis)/j.epoch-t.Sub(j.genesis)/j.epoch <= silentEpochs
+	return at.Sub(j.genesis)/j.epoch-t.Sub(j.genesis)/j.epoch <= silentEpochs
 }
 
 // resultOf looks at one key. It ignores pauses of more than that key.
@@ -172,6 +176,8 @@ func (j *judge) outcomeOf(k *fsmpb.Key, u *user, signed time.Time, isNew bool) o
 		return j.outcomeInKeystore(g, isNew)
 	case isNew, signed.IsZero() && j.readsChain():
 		return starts
+	case !signed.IsZero() && !j.heard.IsZero() && !j.wasRecent(signed, j.heard):
+		return misses // It had stopped while this node was still up to date.
 	case j.behind, j.epoch == 0:
 		return unseen
 	case signed.IsZero():
@@ -209,7 +215,7 @@ func (j *judge) byResults(r results) wire.Health {
 	case unknown > 0:
 		return wire.Health{State: wire.HealthStateUnknown, Reason: j.whyUnknown(r)}
 	case n[attests] > 0:
-		return wire.Health{State: wire.HealthStateWorking, Reason: r.sentence(attests)}
+		return wire.Health{State: wire.HealthStateWorking, Reason: r.sentence(attests) + j.lostChain()}
 	case j.at.Before(j.genesis):
 		return wire.Health{State: wire.HealthStateWaiting, Reason: "The chain starts at " + timeText(j.genesis) + "."}
 	case n[starts] > 0:
@@ -218,6 +224,14 @@ func (j *judge) byResults(r results) wire.Health {
 		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(notActive)}
 	}
 	return wire.Health{State: wire.HealthStateIdle, Reason: r.sentence(hasExited)}
+}
+
+// lostChain returns a sentence if the cluster should see duties on the chain, but does not.
+func (j *judge) lostChain() string {
+	if j.readsChain() || (j.chain == nil && len(j.service.cfg.Reports.chainEpochs()) == 0) {
+		return ""
+	}
+	return " Only signatures are known: the cluster does not see whether they reach the chain."
 }
 
 func (j *judge) whyUnknown(r results) string {

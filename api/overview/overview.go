@@ -215,7 +215,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		addShares(&o.Keys, view, &c, s.shares)
 	}
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
-	o.Keys.BrokenPods = min(o.Keys.Pods, brokenPods(view, &c))
+	o.Keys.BrokenPods = min(o.Keys.Pods, failingPods(s.Health(c, Filter{})))
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)

@@ -40,12 +40,3 @@ func objectName(o wire.ObjectHealth) string {
 	}
 	return o.Name
 }
-
-// HasTrouble reports whether the worst pool or pod misses duties. Its item can come later.
-func (v *visit) HasTrouble() bool {
-	if len(v.Grid.Rows) == 0 {
-		return false
-	}
-	worst := v.Grid.Rows[0].Object.Health.State
-	return worst == wire.HealthStateFailing || worst == wire.HealthStateDegraded
-}

@@ -42,6 +42,9 @@ func (v *visit) key() (any, error) {
 		return nil, problem.New(problem.NotFound, "key %s does not exist, or you have no access to it", pubkey)
 	}
 	page := &keyPage{Row: v.keyRow(k), Timeline: v.timelineOf(k)}
+	for _, h := range v.healthOf(overview.Filter{Key: k.GetPubkey()}) {
+		page.Row.Health = h // Unlike a list's, it has the key's own results on the chain.
+	}
 	if err := v.describeKey(page); err != nil {
 		return nil, err
 	}

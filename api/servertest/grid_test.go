@@ -71,7 +71,7 @@ func TestChainOverridesWhatWasSigned(t *testing.T) {
 		require.Equal(t, "main", row.Object.Name)
 		require.Equal(t, wire.EpochSourceChain, row.Source)
 		require.Contains(t, lastCells(row, 8), "partly:chain missed:chain")
-		require.Regexp(t, `^done:chain done:\w+ done:signed running:signed$`, lastCells(row, 4))
+		require.Regexp(t, `^done:chain (done:chain|running:signed) running:signed running:signed$`, lastCells(row, 4))
 		require.Regexp(t, `Blocks: \d+ proposed, [1-9] lost\. A duty was last missed in epoch`, row.Summary)
 		require.Equal(t, row.Cells, w.grid("?namespace=ns&pod=a").Rows[0].Cells)
 		require.Len(t, grid.Leaders, 1)

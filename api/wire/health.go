@@ -1,5 +1,10 @@
 package wire
 
+import (
+	"fmt"
+	"slices"
+)
+
 // Label returns the word that people see for the state. A state of a newer server is "Not known".
 func (s HealthState) Label() string {
 	switch s {
@@ -38,4 +43,24 @@ func (s HealthState) Rank() int {
 	default:
 		return 3
 	}
+}
+
+// Concern returns the verdict of the page and of the command line, or "" if all is well. Items wait
+// to see whether a fault lasts, so members and rows count too.
+func (o Overview) Concern() string {
+	isUnready := func(m MemberFigures) bool { return m.State != MemberStateLeader && m.State != MemberStateInSync }
+	missesDuties := func(r EpochRow) bool { return r.Object.Health.State.Rank() <= HealthStateDegraded.Rank() }
+	switch {
+	case o.Outage != "":
+		return o.Outage
+	case o.Attention.Total == 1:
+		return "1 thing needs attention"
+	case o.Attention.Total > 1:
+		return fmt.Sprintf("%d things need attention", o.Attention.Total)
+	case o.Cluster.Leader == "" || slices.ContainsFunc(o.Cluster.Members, isUnready):
+		return "Not all nodes are ready"
+	case slices.ContainsFunc(o.Grid.Rows, missesDuties):
+		return "Not all validators work"
+	}
+	return ""
 }

@@ -3331,7 +3331,7 @@ type KeyExport struct {
 
 // KeyFigures defines model for KeyFigures.
 type KeyFigures struct {
-	// BrokenPods Those of them that are silent or have failed. Known for shared pools only.
+	// BrokenPods Those of them whose health is failing.
 	BrokenPods int `json:"brokenPods,omitempty,omitzero"`
 
 	// Counts Keys by state.

@@ -100,7 +100,7 @@ func TestStatusDoesNotCallANewFailureHealthy(t *testing.T) {
 	t.Parallel()
 	o := troubledOverview()
 	o.Attention = wire.Attention{}
-	require.Contains(t, at(withOverviews(t, o)).prints(t, "status"), "Nothing needs attention yet")
+	require.Contains(t, at(withOverviews(t, o)).prints(t, "status"), "Not all nodes are ready")
 }
 
 func TestStatusNamesTheNodeThatAnswered(t *testing.T) {

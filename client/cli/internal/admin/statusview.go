@@ -105,17 +105,11 @@ func (v *statusView) command(label, command string) {
 }
 
 func (v *statusView) verdict() (style, text string) {
-	switch {
+	switch concern := v.Concern(); {
 	case v.Outage != "":
-		return styleBad, v.Outage
-	case v.Attention.Total == 1:
-		return styleWarning, "1 thing needs attention"
-	case v.Attention.Total > 1:
-		return styleWarning, fmt.Sprintf("%d things need attention", v.Attention.Total)
-	case v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync):
-		// Servers report a failure only after it has lasted a few seconds. During that delay, the headline must not call the
-		// cluster healthy.
-		return styleBold, "Nothing needs attention yet"
+		return styleBad, concern
+	case concern != "":
+		return styleWarning, concern
 	}
 	return styleGood, "Healthy: nothing needs attention"
 }
