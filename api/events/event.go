@@ -8,6 +8,7 @@ package events
 import (
 	"cmp"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -95,8 +96,19 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 		return false
 	}
 	_, who := topicOf(a)
-	mayBeOfOtherPool := who == ofPod && len(c.Pools) > 0
+	mayBeOfOtherPool := who == ofPod && len(c.Pools) > 0 && !namesPoolOf(c, a)
 	return who == ofKey || mayBeOfOtherPool || refusalOf(a) != ""
+}
+
+// namesPoolOf reports whether the record says that it is about one of the caller's pools. Records of
+// allocations name no pool, so they can be about an earlier pod of the same name in another.
+func namesPoolOf(c *access.Caller, a *fsmpb.Audit) bool {
+	action := auditaction.Named(a.GetAction())
+	if action != auditaction.PoolPod && action != auditaction.PoolLeave {
+		return false
+	}
+	pool, _, found := strings.Cut(a.GetDetail(), ", UID ")
+	return found && slices.Contains(c.Pools, pool)
 }
 
 func titleOf(a *fsmpb.Audit) string {

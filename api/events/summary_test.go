@@ -1,10 +1,12 @@
 package events
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -36,5 +38,23 @@ func TestSummaryRevealsNoHiddenDetail(t *testing.T) {
 			r := record{&fsmpb.Audit{Action: action.Name(), Object: "a/b", Detail: detail}, true}
 			require.NotRegexp(t, "77|ready|[{}]", r.summary(nil))
 		}
+	}
+}
+
+func TestOwnerOfAPoolReadsOnlyItsDetails(t *testing.T) {
+	t.Parallel()
+	owner := &access.Caller{Role: access.RoleViewer, Pools: []string{"demo"}}
+	for _, tc := range []struct{ action, detail, outcome, summary string }{
+		{"pool.pod", "demo, UID u: failed", audit.OutcomeDone, "a/b does not attest for pool demo"},
+		{"pool.leave", "demo, UID u", audit.OutcomeDone, "a/b left pool demo"},
+		{"pool.pod", "demo2, UID demo, UID u: failed", audit.OutcomeDone, "The state of a/b in a shared pool changed"},
+		{"pool.leave", "other, UID u", audit.OutcomeDone, "a/b left a shared pool"},
+		{"allocation.grant", "2 keys, UID u", audit.OutcomeDone, "a/b got some keys"},
+		{"pool.pod", "demo, UID u", audit.Refused("x"), "The request pool.pod was rejected for a/b"},
+	} {
+		a := &fsmpb.Audit{Action: tc.action, Object: "a/b", Detail: tc.detail, Outcome: tc.outcome}
+		r := record{a, hidesDetail(owner, a)}
+		require.Equal(t, tc.summary, r.summary(nil))
+		require.Equal(t, !strings.HasSuffix(tc.summary, "pool demo"), r.hidden, tc.summary)
 	}
 }
