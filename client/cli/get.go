@@ -23,8 +23,8 @@ func getCommand(a *kit.App) *cobra.Command {
 	return withKinds(a, get, keys.PodsCommand(a))
 }
 
-// describeCommand differs from getCommand only for pods. It is no alias, because cobra does not tell
-// a command by which name its parent was called.
+// describeCommand differs from getCommand for pods, keys and pools. It is no alias, because cobra
+// does not tell a command by which name its parent was called.
 func describeCommand(a *kit.App) *cobra.Command {
 	describe := kit.Group("describe", "Show an object in detail, as with kubectl describe")
 	describe.Long = "Show an object as KIND NAME or KIND/NAME. A pod, key or pool is shown with its health\n" +

@@ -66,7 +66,7 @@ func TestStatusShowsTheGrid(t *testing.T) {
 	sh.env["LANG"] = "en_US.UTF-8"
 	golden(t, "epochs-ascii.golden", grid())
 	sh.columns = 80
-	require.Contains(t, grid(), "\x1b[1;31m······\x1b[0m")
+	require.Contains(t, grid(), "\x1b[1;31m××××××\x1b[0m")
 	sh.env["NO_COLOR"] = "1"
 	golden(t, "epochs.golden", grid())
 	sh.env["LC_ALL"] = "C"
@@ -86,7 +86,7 @@ func TestGridFitsEveryTerminal(t *testing.T) {
 	for _, sh.columns = range []int{30, 47, 80, 200} {
 		grid := strings.Split(sh.prints(t, "status"), "\n\n")[1]
 		requireFits(t, grid, sh.columns)
-		require.Regexp(t, `2J7 +\S*·▒ .*Failing`, grid, "the newest epochs stay")
+		require.Regexp(t, `2J7 +\S*×□ .*Failing`, grid, "the newest epochs stay")
 		require.NotContains(t, grid, "\x1b")
 	}
 }
@@ -100,7 +100,11 @@ func withHealth(cluster *clienttest.Cluster, objects ...wire.ObjectHealth) shell
 		case "/v1/health":
 			clienttest.Answer(w, wire.HealthList{Objects: selected})
 		case "/v1/epochs":
-			clienttest.Answer(w, wire.EpochGrid{Rows: []wire.EpochRow{{Object: selected[0], Cells: cellsOf("##__>")}}})
+			var grid wire.EpochGrid
+			if len(selected) > 0 {
+				grid.Rows = []wire.EpochRow{{Object: selected[0], Cells: cellsOf("##__>")}}
+			}
+			clienttest.Answer(w, grid)
 		case "/v1/activity":
 			clienttest.Answer(w, wire.EventList{Events: []wire.Event{{Summary: name + " began to attest"}}})
 		default:
@@ -116,7 +120,8 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 	working := podHealth("validator-0", wire.HealthStateWorking)
 	working.LastSigned = time.Now().Add(-5 * time.Hour)
 	working.Health.Since = time.Now().Add(-100 * time.Hour)
-	sh := withHealth(stocked(t), working, podHealth("late", wire.HealthStateWaiting), wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default"})
+	unknown := podHealth("validator-1", wire.HealthStateUnknown)
+	sh := withHealth(stocked(t), working, unknown, podHealth("late", wire.HealthStateWaiting), wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default"})
 	require.Equal(t, sh.prints(t, "assignments"), sh.prints(t, "get pods"))
 
 	sh.columns = 80
@@ -213,4 +218,39 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPipesGetHealthOnlyFromDescribe(t *testing.T) {
+	t.Parallel()
+	pipe := at(stocked(t))
+	terminal := pipe
+	terminal.columns = 200
+	const health = `(?m)^health |HEALTH`
+	for _, line := range []string{"get key seed:0", "keys show seed:0", "get pool default", "pools get default"} {
+		require.NotRegexp(t, health, pipe.prints(t, line), line)
+		require.Regexp(t, health, terminal.prints(t, line), line)
+	}
+	for _, line := range []string{"describe key seed:0", "keys describe seed:0", "describe pool/default"} {
+		require.Regexp(t, health, pipe.prints(t, line), line)
+	}
+	require.Regexp(t, `\S\n\nEvents \(ordinal(?s:.*)Keys assigned`, pipe.prints(t, "keys show seed:0"))
+	require.Regexp(t, `\nmaximum keys .*\n$`, pipe.prints(t, "pools get default"))
+	described := pipe.prints(t, "describe key seed:0")
+	require.Regexp(t, `default/validator-1 got 2 keys`, described)
+	require.NotContains(t, described, "Keys assigned")
+}
+
+func TestPodsWithoutHealthAreThoseOfOthers(t *testing.T) {
+	t.Parallel()
+	sh := withHealth(stocked(t), podHealth("validator-0", wire.HealthStateWorking))
+	require.Contains(t, sh.prints(t, "get pods"), "validator-1", "a pipe gets the assignments")
+	sh.columns = 200
+	listed := sh.prints(t, "get pods")
+	require.Regexp(t, `(?s)validator-0.*\n1 pod;`, listed)
+	require.NotRegexp(t, "validator-1|may not see", listed)
+	require.Contains(t, sh.prints(t, "get pod validator-1"), "You may not see")
+	described := sh.prints(t, "describe pod validator-1")
+	require.Contains(t, described, "You may not see the health and events of default/validator-1")
+	require.NotRegexp(t, "Not known|recent events|Latest events", described)
+	require.NotContains(t, sh.prints(t, "describe pod validator-0"), "may not see")
 }

@@ -18,7 +18,7 @@ func TestFormsOfKubectl(t *testing.T) {
 	sh := at(stocked(t))
 	for form, line := range map[string]string{
 		"get pods -A": "assignments", "get -A pods": "assignments", "get keys --all-namespaces": "keys list", "get nodes -A": "cluster status",
-		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0", "describe key 8c04": "keys show 8c04",
+		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0", "get key 8c04": "keys show 8c04",
 		"get pod/validator-0": "assignments validator-0", "describe po/default/validator-0": "describe pod validator-0",
 		"get -o json key/8c04": "keys show 8c04 -o json", "get node/node-2 -o name": "cluster status node-2 -o name",
 		"get --help": "help get", "describe pods": "assignments", "describe pod validator-0 -o json": "assignments validator-0 -o json",

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
@@ -65,6 +67,13 @@ type description struct {
 	kit.Listing
 
 	app *kit.App
+}
+
+// describes reports whether a pool or key is shown with its health. Scripts read the output of get
+// and show, so in a pipe only describe has it.
+func describes(cmd *cobra.Command) bool {
+	width, _ := kit.SizeOf(cmd.OutOrStdout())
+	return width > 0 || cmd.CalledAs() == "describe" || cmd.Parent().Name() == "describe"
 }
 
 // glance is the health and the grid of a pool, pod or key, as the server reports them.

@@ -12,29 +12,53 @@ import (
 
 const eventTime = "2006-01-02 15:04:05Z"
 
-// askKeyEvents returns the function that ends the output of `keys show`. Admins without limits get
-// the key's whole history, and other callers its latest events.
+// askKeyEvents returns the function that ends a key's description. Admins without limits get the
+// key's whole history, and other callers its latest events.
 func askKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
-	// Without an ordinal the request would be refused, and would count as an attempt to gain access.
 	if key.Ordinal == 0 {
 		events := askEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
 		return func(g *kit.Grid) { printLatestEvents(g, events) }
 	}
-	return func(g *kit.Grid) {
-		// The search can be slow, so only --timeout limits it. All else is printed before.
-		list, err := c.KeyEvents(ctx, pubkey)
-		if err != nil {
-			g.Note("Events are unknown: %v", err)
-			return
-		}
-		g.Note("Events (ordinal %d in audit records):", key.Ordinal)
-		g.Header("TIME", "EVENT", "BY", "DETAIL")
-		for _, e := range list.Events {
-			g.Row(e.At.UTC().Format(eventTime), e.Title, e.By, eventDetail(e, key))
-		}
-		for _, note := range list.Notes {
-			g.Note("%s", note)
-		}
+	return func(g *kit.Grid) { printKeyHistory(ctx, g, c, pubkey, key, eventSentence) }
+}
+
+// wording returns the columns EVENT and DETAIL.
+type wording func(wire.Event, wire.Key) (event, detail string)
+
+func eventTitle(e wire.Event, key wire.Key) (event, detail string) {
+	return e.Title, eventDetail(e, key)
+}
+
+// eventSentence falls back to the title, because servers before 0.10.0 send no sentences.
+func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
+	if e.Summary == "" {
+		return eventTitle(e, key)
+	}
+	return strings.ReplaceAll(e.Summary, key.Pubkey, kit.Abbreviated(key.Pubkey)), e.Note
+}
+
+func printKeyHistory(
+	ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key, words wording,
+) {
+	// Without an ordinal the request would be refused, and would count as an attempt to gain access.
+	if key.Ordinal == 0 {
+		g.Note("Events are shown only to admins without limits, by servers from 0.8.0.")
+		return
+	}
+	// The search can be slow, so only --timeout limits it. All else is printed before.
+	list, err := c.KeyEvents(ctx, pubkey)
+	if err != nil {
+		g.Note("Events are unknown: %v", err)
+		return
+	}
+	g.Note("Events (ordinal %d in audit records):", key.Ordinal)
+	g.Header("TIME", "EVENT", "BY", "DETAIL")
+	for _, e := range list.Events {
+		event, detail := words(e, key)
+		g.Row(e.At.UTC().Format(eventTime), event, e.By, detail)
+	}
+	for _, note := range list.Notes {
+		g.Note("%s", note)
 	}
 }
 

@@ -122,6 +122,11 @@ func (l *description) key(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 		useRows(g, key.Uses)
 		assumedSourceRows(g, key.AssumedSource)
+		if !describes(cmd) {
+			g.Note("")
+			printKeyHistory(ctx, g, c, pubkey, key, eventTitle)
+			return
+		}
 		health := askGlance(ctx, c, client.HealthFilter{Key: key.Pubkey})
 		printEvents := askKeyEvents(ctx, c, pubkey, key)
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)

@@ -79,8 +79,16 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
+	// Every caller may get all assignments, but health only within its limits.
+	selected := len(rows)
+	if healthErr == nil {
+		rows = slices.DeleteFunc(rows, func(p podRow) bool { return p.Health.State == "" })
+	}
 	return l.Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) {
 		l.podsTable(g, rows)
+		if len(args) > 0 && len(rows) < selected {
+			g.Note("You may not see the health of every pod that you named: see keysteward whoami.")
+		}
 		g.Note("%s; for more, see keysteward describe pod NAME", format.Plural(len(rows), "pod"))
 		if healthErr != nil {
 			g.Note("Health is not known: %s", whyUnknown(healthErr))
@@ -174,6 +182,13 @@ func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p pod
 			if slices.ContainsFunc(own.Assignments, func(a wire.Allocation) bool { return covers(pause, a) }) {
 				g.Row("paused", pauseText(pause))
 			}
+		}
+		objects, err := health.health()
+		isPod := func(o wire.ObjectHealth) bool { return o.Kind == wire.ObjectKindPod }
+		if err == nil && !slices.ContainsFunc(objects, isPod) {
+			g.Note("")
+			g.Note("You may not see the health and events of %s: see keysteward whoami.", name)
+			return
 		}
 		health.print(g, canvas, wire.ObjectKindPod)
 		g.Note("")

@@ -66,10 +66,13 @@ func (l *description) pool(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		credentialRows(g, p.Credentials)
 		g.Row("counted keys", p.CountedKeys)
 		g.Row("maximum keys", number(s.MaxKeys))
-		health := askGlance(ctx, c, client.HealthFilter{Pool: p.Name})
-		if s.Shared.Copies > 0 {
-			sharing(g, p, health)
+		if !describes(cmd) {
+			sharing(g, p, nil)
+			return
 		}
+		health := askGlance(ctx, c, client.HealthFilter{Pool: p.Name})
+		objects, _ := health.health()
+		sharing(g, p, objects)
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
 	})
 }
@@ -97,7 +100,10 @@ func capText(gwei int64) string {
 	return fmt.Sprintf("count up to %d gwei", gwei)
 }
 
-func sharing(g *kit.Grid, p wire.Pool, health glance) {
+func sharing(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
+	if p.Spec.Shared.Copies <= 0 {
+		return
+	}
 	g.Row("copies", p.Spec.Shared.Copies)
 	g.Row("keys to pay for", number(p.Spec.Shared.Keys))
 	g.Row("keys in no working pod", p.UnservedKeys)
@@ -109,7 +115,6 @@ func sharing(g *kit.Grid, p wire.Pool, health glance) {
 	g.Note("")
 	g.Header("NAMESPACE", "POD", "NODE", "STATE", "SHARE", "LOADED", "WORKING", "GROUP", "HEALTH")
 	g.OmitIfAll("HEALTH", "")
-	objects, _ := health.health()
 	labels := map[string]string{}
 	for _, o := range objects {
 		labels[o.Namespace+"/"+o.Name] = o.Health.State.Label()

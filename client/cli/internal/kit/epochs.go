@@ -16,13 +16,14 @@ import (
 // mark is one kind of cell in the grid of epochs.
 type mark struct{ unicode, ascii, style, meaning string }
 
+// No mark is a dot or hatched: on the web page, those mean "not known" and "missed".
 var (
 	markDone      = mark{"█", "#", "32", "done"}
 	markPartly    = mark{"▄", "+", StyleWarning, "partly"}
-	markMissed    = mark{"·", "_", StyleBad, "missed"}
+	markMissed    = mark{"×", "_", StyleBad, "missed"}
 	markPaused    = mark{"‖", "=", StyleCommand, "paused"}
-	markRunning   = mark{"▒", ">", StyleNone, "running"}
-	markUnknown   = mark{"░", "?", StyleFaint, "not known"}
+	markRunning   = mark{"□", ">", StyleNone, "running"}
+	markUnknown   = mark{"?", "?", StyleFaint, "not known"}
 	markBlock     = mark{"◆", "B", StyleGood, "done, with a block"}
 	markLostBlock = mark{"◇", "!", StyleBad, "lost block"}
 
