@@ -3,7 +3,6 @@ package page
 import (
 	"cmp"
 	"net/http"
-	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -40,12 +39,4 @@ func (v *visit) OtherNodes() map[string]string {
 		}
 	}
 	return others
-}
-
-// Degraded reports whether the cluster has no leader, or has a member that is sealed (unable to decrypt secrets) or
-// unreachable. If the condition lasts, the overview also lists it among the problems that need an operator's attention.
-func (v *visit) Degraded() bool {
-	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool {
-		return memberStatus(m.State).Shape == "bad"
-	})
 }
