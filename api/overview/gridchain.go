@@ -166,7 +166,7 @@ func resultOfKey(d beacon.RecentDuties, epoch int64) chainResult {
 	if ago < 0 {
 		return chainResult{}
 	}
-	in := func(set uint64) int32 { return int32(set >> ago & 1) } //nolint:gosec // one bit
+	in := func(set uint64) int32 { return int32(set >> ago & 1) }
 	return chainResult{
 		attested: in(d.Attested), missed: in(d.Missed),
 		blocks: in(d.Proposed), lostBlocks: in(d.MissedBlocks),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -173,11 +174,11 @@ func termText(l wire.LeaderSpan) string {
 }
 
 func leaderSummary(leaders []wire.LeaderSpan) string {
-	text := "Leaders:"
+	parts := []string{"Leaders:"}
 	for _, l := range leaders {
-		text += " " + termText(l) + "."
+		parts = append(parts, termText(l)+".")
 	}
-	return text
+	return strings.Join(parts, " ")
 }
 
 // OverviewGrid returns the grid of the overview.

@@ -3,6 +3,7 @@ package servertest
 import (
 	"encoding/binary"
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -31,7 +32,7 @@ func BenchmarkGrid(b *testing.B) {
 		}))
 	}
 	for i := range pods {
-		pod := &fsmpb.Pod{Namespace: "default", Name: fmt.Sprint("pod-", i), Uid: fmt.Sprint(i)}
+		pod := &fsmpb.Pod{Namespace: "default", Name: fmt.Sprint("pod-", i), Uid: strconv.Itoa(i)}
 		n.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: keys / pods, PoolOnly: true}))
 	}
 	clock := epochs.Clock{Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}

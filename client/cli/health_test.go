@@ -121,7 +121,8 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 	working.LastSigned = time.Now().Add(-5 * time.Hour)
 	working.Health.Since = time.Now().Add(-100 * time.Hour)
 	unknown := podHealth("validator-1", wire.HealthStateUnknown)
-	sh := withHealth(stocked(t), working, unknown, podHealth("late", wire.HealthStateWaiting), wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default"})
+	pool := wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default"}
+	sh := withHealth(stocked(t), working, unknown, podHealth("late", wire.HealthStateWaiting), pool)
 	require.Equal(t, sh.prints(t, "assignments"), sh.prints(t, "get pods"))
 
 	sh.columns = 80

@@ -3,6 +3,7 @@ package epochs
 import (
 	"fmt"
 	"runtime"
+	"strconv"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func BenchmarkLedger(b *testing.B) {
 		entries++
 	}
 	for i := range pods {
-		w.start(fmt.Sprint("pod-", i), fmt.Sprint(i), keys/pods)
+		w.start(fmt.Sprint("pod-", i), strconv.Itoa(i), keys/pods)
 	}
 	w.run(4)
 	observing = 0

@@ -139,7 +139,7 @@ func (k *key) withdrawVerdict(epoch int64) {
 
 // callRoll returns the standing of each element of l.keys.
 func (l *Ledger) callRoll() []standing {
-	standings := make([]standing, len(l.keys))
+	standings := make([]standing, 0, len(l.keys))
 	places := make(map[placeID]keyPlace)
 	for k := range l.view.Keys(nil) {
 		id := placeID{
@@ -160,7 +160,7 @@ func (l *Ledger) callRoll() []standing {
 			row: p.row, duty: l.dutyOf(k), isPaused: p.isPaused || k.GetPaused(),
 		}
 	}
-	return standings
+	return append(standings, make([]standing, len(l.keys)-len(standings))...)
 }
 
 // placeID is equal for keys that have the same [keyPlace].

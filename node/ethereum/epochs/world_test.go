@@ -3,6 +3,7 @@ package epochs
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -171,10 +172,11 @@ func (w *world) key(i int, first int64) []Cell {
 	return w.ledger.Key(w.View(), w.View().Key(pubkey(i)), first, w.now())
 }
 
-func picture(cells []Cell) (text string) {
+func picture(cells []Cell) string {
 	signs := map[State]string{Done: "#", Partly: "+", Missed: "x", Paused: "=", Running: ">", Unknown: "."}
+	var text strings.Builder
 	for _, c := range cells {
-		text += signs[c.State]
+		text.WriteString(signs[c.State])
 	}
-	return text
+	return text.String()
 }

@@ -28,9 +28,10 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	list := &keyListing{}
 	show := &description{app: a}
 	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
+	const showSummary = "Show a key, its health and its history; its first digits are enough"
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
-		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key, its health and its history; its first digits are enough", nil, show.key), shownKey),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }

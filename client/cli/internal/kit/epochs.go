@@ -263,7 +263,7 @@ func (h *chart) legend() (lines []string) {
 }
 
 func (h *chart) sourceText() string {
-	text := fmt.Sprintf("A cell is an epoch of %s", Roughly(time.Duration(h.grid.EpochSeconds)*time.Second))
+	text := "A cell is an epoch of " + Roughly(time.Duration(h.grid.EpochSeconds)*time.Second)
 	switch {
 	case h.hasBothSources():
 		return text + ", and shows what reached the chain (" + signedOnly + ": what was signed)."
