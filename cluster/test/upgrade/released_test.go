@@ -32,6 +32,9 @@ var (
 		`|^\./v1/(audit\.head|cluster\.(term|featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
 	// waitReason matches the reason for which the cloud waits: its Kubernetes no longer exists.
 	waitReason = regexp.MustCompile(`/status\.clusters\[0\]\.reason$`)
+	// importedKeys matches a number that included the secrets of logical clouds before 0.10.0. The
+	// number of all secrets is still compared.
+	importedKeys = regexp.MustCompile(`^\./v1/seal\.terms\[\d+\]\.importedKeys$`)
 	// displayText matches text for people. It can change, unlike codes.
 	displayText = regexp.MustCompile(`\.(restsUntil|endedBy)$`)
 )
@@ -46,7 +49,7 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		c.startChain()
 		c.start()
 		for _, api := range c.nodes.APIs() {
-			c.requireSameAnswers(api, readAnswers(t, from.file(answersFile)), runtimeValues, waitReason, displayText)
+			c.requireSameAnswers(api, readAnswers(t, from.file(answersFile)), runtimeValues, waitReason, displayText, importedKeys)
 		}
 		c.must("audit", "verify")
 		if from.hasPools() {
