@@ -68,8 +68,7 @@ func TestTables(t *testing.T) {
 		got := sh.run(t, args...)
 		require.Zero(t, got.code, got.err)
 		require.Empty(t, got.err)
-		withoutTimes, _, _ := strings.Cut(got.out, "\nhealth ")
-		golden(t, name, ports.Replace(withoutTimes))
+		golden(t, name, ports.Replace(got.out))
 	}
 }
 
