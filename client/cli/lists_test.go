@@ -68,7 +68,8 @@ func TestTables(t *testing.T) {
 		got := sh.run(t, args...)
 		require.Zero(t, got.code, got.err)
 		require.Empty(t, got.err)
-		golden(t, name, ports.Replace(got.out))
+		withoutTimes, _, _ := strings.Cut(got.out, "\nEvents")
+		golden(t, name, ports.Replace(withoutTimes))
 	}
 }
 
