@@ -83,6 +83,9 @@ func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *
 func (f *External) signWithClef(
 	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
 ) (*types.Transaction, error) {
+	if own := tx.ChainId(); own.Sign() != 0 {
+		chainID = own
+	}
 	args := &apitypes.SendTxArgs{
 		ChainID: (*hexutil.Big)(chainID), From: common.NewMixedcaseAddress(f.address), Nonce: hexutil.Uint64(tx.Nonce()),
 		Value: hexutil.Big(*tx.Value()), Gas: hexutil.Uint64(tx.Gas()), Input: new(hexutil.Bytes(tx.Data())),
