@@ -28,7 +28,7 @@ const (
 )
 
 // scene is a cluster in epoch 100. Its pods ns/files and ns/leased have keystores of the pool
-// default. Causes begin in epoch 98, or when the scene is first looked at.
+// default. Causes begin in epoch 98, or when the scene is first read.
 type scene struct {
 	*facts
 

@@ -15,7 +15,7 @@ const (
 	// reusePerKey is how much longer counted results are reused for each key in use beyond freeRows.
 	// With 100,000 keys that makes about ten seconds. Pauses and items do not wait for it.
 	reusePerKey = 100 * time.Microsecond
-	// unwatchedFactor is how much more rarely results are counted while nobody asks for them.
+	// unwatchedFactor is how much more rarely results are counted while no request needs them.
 	unwatchedFactor = 6
 )
 
@@ -142,7 +142,7 @@ func (c *stateChanges) note(list []wire.ObjectHealth, now time.Time) {
 	}
 }
 
-// watchHealth notices changes while nobody asks.
+// watchHealth notices changes between requests.
 func (s *Service) watchHealth(last *snapshot) {
 	s.changes.mu.Lock()
 	isDue := last.at.Sub(s.changes.noted) >= unwatchedFactor*last.reuse

@@ -36,7 +36,7 @@ func suspendingBob(t *testing.T, subjects ...string) *oidcTest {
 	return o
 }
 
-func TestSuspendedAddressThatIsASubjectBarsNobodyElse(t *testing.T) {
+func TestSuspendedAddressThatIsASubjectBarsOnlyItsOwner(t *testing.T) {
 	t.Parallel()
 	o := suspendingBob(t, "Bob@example.org")
 	require.False(t, o.getsSession("7"), "this subject says nothing about an address")

@@ -83,5 +83,5 @@ func (p *Pool) Advice() string {
 		"To confirm only some, name them instead of the pool."
 }
 
-// Command ends the wait. It never covers another pool, whose former signers nobody was told to check.
+// Command ends the wait. It never covers another pool, whose former signers the advice does not name.
 func (p *Pool) Command() string { return Command + " --pool " + shell.Join(p.Name) }

@@ -355,7 +355,7 @@ func (f *allocateFlags) protect(a *kit.App, held wire.Allocation) error {
 	return interchange.Write(f.slashingProtection, data)
 }
 
-// warnOfHigherSource explains a file that keeps the pod from attesting, so that nobody omits it.
+// warnOfHigherSource explains a file that keeps the pod from attesting, so that the operator keeps it.
 func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 	if file.HighestJustifiedEpoch == 0 {
 		return
