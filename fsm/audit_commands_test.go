@@ -215,7 +215,7 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 	}
 	answer, _ := res.Value.(Allocated)
 	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil && answer.Withheld == nil &&
-		after.requests[podName(c.GetAllocate().GetPod())].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
+		after.requests[c.GetAllocate().GetPod().FullName()].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
 	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v\n%+v", c, res.Value)
 }
 

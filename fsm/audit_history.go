@@ -28,7 +28,7 @@ type KeyRecords struct {
 func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
 	s := keySearch{key: k, name: hexName(k.GetPubkey()), pool: v.PoolOf(k), log: auditLogOf(v.txn)}
 	if h := k.GetHolder(); h != nil {
-		s.holder = recordedPod{name: podName(h), uid: h.GetUid()}
+		s.holder = recordedPod{name: h.FullName(), uid: h.GetUid()}
 	}
 	for _, a := range slices.Backward(s.log.records) {
 		if s.visit(a) {

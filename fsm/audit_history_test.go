@@ -58,7 +58,7 @@ func requireHistoriesGrowByHolders(t *rapid.T, before, after *View, c *fsmpb.Com
 	for k := range after.Keys(nil) {
 		earlier, want := podsOnRecord(before, k.GetPubkey())
 		if h := k.GetHolder(); h != nil {
-			want[recordedPod{name: podName(h), uid: h.GetUid()}] = true
+			want[recordedPod{name: h.FullName(), uid: h.GetUid()}] = true
 		}
 		present, got := podsOnRecord(after, k.GetPubkey())
 		require.Equal(t, want, got, "key %d after %v", k.GetOrdinal(), c)

@@ -108,7 +108,7 @@ var commands = commandTable(
 	row(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
 	row(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
 	row(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
-		return subject{auditaction.PoolPod, podName(c.GetPod().GetPod())}
+		return subject{auditaction.PoolPod, c.GetPod().GetPod().FullName()}
 	}),
 
 	// The remote signer
@@ -226,7 +226,7 @@ func subjectOf(c *fsmpb.Command) subject {
 }
 
 func requestSubject[T interface{ GetPod() *fsmpb.Pod }](c T) subject {
-	return subject{auditaction.AllocationRequest, podName(c.GetPod())}
+	return subject{auditaction.AllocationRequest, c.GetPod().FullName()}
 }
 
 func keySubject[T interface{ GetPubkey() []byte }](action auditaction.Action) func(T) subject {

@@ -58,7 +58,7 @@ func (c *checker) failf(format string, args ...any) {
 
 func (c *checker) checkAllocations() {
 	for a := range c.view.Allocations() {
-		name := podName(a.GetPod())
+		name := a.GetPod().FullName()
 		if a.GetFence() == 0 || a.GetFence() > c.meta.GetFence() {
 			c.failf("allocation %s has fence %d of %d", name, a.GetFence(), c.meta.GetFence())
 		}
@@ -77,7 +77,7 @@ func (c *checker) checkAllocations() {
 			if a.GetRemote() && c.view.SigningHistory(pubkey) == nil {
 				c.failf("key %x of allocation %s has no signing history", pubkey, name)
 			}
-			if k := c.view.Key(pubkey); k.GetState() != want || k.GetHolder().GetUid() != a.GetPod().GetUid() || podName(k.GetHolder()) != name {
+			if k := c.view.Key(pubkey); k.GetState() != want || k.GetHolder().GetUid() != a.GetPod().GetUid() || k.GetHolder().FullName() != name {
 				c.failf("key %x of allocation %s (%v) is %v of %v", pubkey, name, a.GetState(), k.GetState(), k.GetHolder())
 			}
 		}
@@ -86,7 +86,7 @@ func (c *checker) checkAllocations() {
 
 func (c *checker) checkRequests() {
 	for r := range c.view.Requests() {
-		name := podName(r.GetPod())
+		name := r.GetPod().FullName()
 		if size(r.GetReserved()) > r.GetWant() || r.GetWant() > r.GetKeys() {
 			c.failf("request %s reserves %d of %d of %d keys", name, len(r.GetReserved()), r.GetWant(), r.GetKeys())
 		}

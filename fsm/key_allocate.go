@@ -75,7 +75,7 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
 	if answer.Withheld == nil {
-		w.record(auditaction.KeyDisclose, podName(p),
+		w.record(auditaction.KeyDisclose, p.FullName(),
 			plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
 	}
 	return Result{Value: answer}
@@ -108,7 +108,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	r.Pool = c.pool
 	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
-		w.record(auditaction.AllocationRequest, podName(p), asked)
+		w.record(auditaction.AllocationRequest, p.FullName(), asked)
 		w.grantFreeKeys(r)
 		w.assignKeys()
 		return
@@ -116,7 +116,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	mustInsert(w.txn, tableRequests, r)
 	w.markPoolChanged(c.pool)
 	w.trim(r)
-	w.record(auditaction.AllocationRequest, podName(p), asked)
+	w.record(auditaction.AllocationRequest, p.FullName(), asked)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
 }
@@ -158,7 +158,7 @@ func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
 	granted := a.GetKeys()[size(a.GetKeys())-r.GetWant():]
-	w.recordKeys(auditaction.AllocationGrant, podName(r.GetPod()), granted, w.holderText(a))
+	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
@@ -193,13 +193,13 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 		}
 		if k := w.key(pubkey); k.GetReservedBy() == "" && PoolID(k) == c.pool {
 			k = copyKey(k)
-			k.ReservedBy = podName(p)
+			k.ReservedBy = p.FullName()
 			w.putKey(k)
 			r.Reserved = append(r.Reserved, pubkey)
 		}
 	}
 	mustInsert(w.txn, tableRequests, r)
-	w.record(auditaction.AllocationRequest, podName(p),
+	w.record(auditaction.AllocationRequest, p.FullName(),
 		plural(int(n), "key")+w.textIfAudited(", UID %s", p.GetUid())+", behind UID "+held.GetPod().GetUid())
 	if held.GetProof() != nil && w.successorTakesAll(held) {
 		w.endQuarantine(held)
@@ -234,7 +234,7 @@ func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		w.putKey(k)
 	}
 	mustInsert(w.txn, tableAllocations, a)
-	w.record(auditaction.AllocationWake, podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	w.record(auditaction.AllocationWake, a.GetPod().FullName(), plural(len(a.GetKeys()), "key")+w.holderText(a))
 	return a
 }
 
@@ -269,7 +269,7 @@ func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, re
 			pubkeys = append(pubkeys, pubkey)
 		}
 	}
-	w.recordKeys(action, podName(a.GetPod()), pubkeys, w.holderText(a))
+	w.recordKeys(action, a.GetPod().FullName(), pubkeys, w.holderText(a))
 }
 
 // checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys cannot satisfy it. It
@@ -298,7 +298,7 @@ func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if free+unclaimedDueKeys(w.txn, w.meta, c.pool, lacks+own)-own >= lacks {
 		return nil
 	}
-	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)
+	return refusePoolShort(c.GetPod().FullName(), plural(lacks, "key"), free)
 }
 
 // missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are held by this pod or by an
@@ -320,7 +320,7 @@ func (w keyTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmp
 		return n
 	}
 	for _, pubkey := range held.GetKeys() {
-		if by := w.key(pubkey).GetReservedBy(); by == "" || by == podName(p) {
+		if by := w.key(pubkey).GetReservedBy(); by == "" || by == p.FullName() {
 			n--
 		}
 	}

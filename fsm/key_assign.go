@@ -210,7 +210,7 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 			break
 		}
 		k = copyKey(k)
-		k.ReservedBy = podName(r.GetPod())
+		k.ReservedBy = r.GetPod().FullName()
 		switch k.GetState() {
 		case fsmpb.KeyState_KEY_STATE_FREE:
 			r.Ready++
@@ -295,7 +295,7 @@ func (w keyTxn) deleteRequest(r *fsmpb.Request) {
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
-	w.record(auditaction.AllocationWithdraw, podName(r.GetPod()),
+	w.record(auditaction.AllocationWithdraw, r.GetPod().FullName(),
 		plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 
@@ -327,7 +327,7 @@ func (w keyTxn) free(keys []*fsmpb.Key) {
 	for _, pod := range waiting {
 		// Read the request only now, because the loop above may have removed paused keys from it.
 		r := copyRequest(w.request(pod))
-		r.Ready += ready[podName(pod)]
+		r.Ready += ready[pod.FullName()]
 		mustInsert(w.txn, tableRequests, r)
 		w.grantIfReady(r)
 	}

@@ -120,7 +120,7 @@ func (g *gate) refuseBanned(k *fsmpb.Key) *Refusal {
 func isHeldBy(k *fsmpb.Key, p *fsmpb.Pod) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD &&
 		k.GetHolder().GetUid() == p.GetUid() &&
-		podName(k.GetHolder()) == podName(p)
+		k.GetHolder().FullName() == p.FullName()
 }
 
 // refuseSigner refuses a pod unless it holds the key through the remote signer, or has joined the
@@ -132,9 +132,9 @@ func (g *gate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
 	case signsInPool(g.view.txn, p, k):
 		return nil
 	case !isHeldBy(k, p):
-		return refuseSignerNotHolder(hexName(k.GetPubkey()), podName(p), truncate(p.GetUid()))
+		return refuseSignerNotHolder(hexName(k.GetPubkey()), p.FullName(), truncate(p.GetUid()))
 	case !g.allocationOf(k).GetRemote():
-		return refuseSignerHasKeystore(hexName(k.GetPubkey()), podName(p))
+		return refuseSignerHasKeystore(hexName(k.GetPubkey()), p.FullName())
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func (g *gate) refuseHolder(k *fsmpb.Key, use Use) *Refusal {
 	case use.AnyPod:
 		return g.refuseOutOfService(k)
 	case !isHeldBy(k, p):
-		return refuseKeystoreNotHeld(hexName(k.GetPubkey()), podName(p))
+		return refuseKeystoreNotHeld(hexName(k.GetPubkey()), p.FullName())
 	case PoolID(k) != g.allocationOf(k).GetPool():
 		return refuseKeyMoved(hexName(k.GetPubkey()), g.view.PoolOf(k))
 	}
@@ -180,9 +180,9 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	case isRestoreOpen(g.meta):
 		return refuseDuringRestore(g.meta)
 	case held && !g.allocationOf(k).GetRemote():
-		return refuseKeyHeld(name, podName(k.GetHolder()))
+		return refuseKeyHeld(name, k.GetHolder().FullName())
 	case held && !c.GetForce():
-		return refuseKeyWithSigner(name, podName(k.GetHolder()))
+		return refuseKeyWithSigner(name, k.GetHolder().FullName())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && !c.GetForce():
 		return refuseKeyShared(name)
 	case isExported(k) && !repeatsExport(k, c) && !c.GetAgain():

@@ -118,7 +118,7 @@ func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	case old.GetFence() != c.GetFence():
 		return Result{Refusal: refuseKeyFenceOutdated(c.GetFence(), hexName(c.GetPubkey()), old.GetFence())}
 	case old.GetHolder() != nil:
-		return Result{Refusal: refuseKeyAllocated(hexName(c.GetPubkey()), podName(old.GetHolder()))}
+		return Result{Refusal: refuseKeyAllocated(hexName(c.GetPubkey()), old.GetHolder().FullName())}
 	case old.GetRestored() && old.GetProof() == nil:
 		return Result{Refusal: refuseKeyRestored(hexName(c.GetPubkey()))}
 	case !IsQuarantinedSinceImport(old) || alreadyConfirmed:

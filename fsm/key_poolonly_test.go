@@ -66,7 +66,7 @@ func TestPoolOnlyJoinsWhatWaits(t *testing.T) {
 // short checks the result of a request that may use only free keys.
 func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, after *stateCopy) {
 	t.Helper()
-	name := podName(c.GetPod())
+	name := c.GetPod().FullName()
 	uid := c.GetPod().GetUid()
 	held := before.allocations[name]
 	asked := before.requests[name]

@@ -42,14 +42,14 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 			if w.confirmFormerHolder(c) {
 				return Result{}
 			}
-			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
+			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), p.FullName())}
 		}
 		a = filterByUID(uid, a)
 		r = filterByUID(uid, r)
 	}
 	switch {
 	case a == nil && r == nil:
-		return Result{Refusal: refuseNothingToRelease(podName(p))}
+		return Result{Refusal: refuseNothingToRelease(p.FullName())}
 	case c.GetFence() == 0 && r != nil:
 		w.withdraw(r)
 		if a == nil {
@@ -57,9 +57,9 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 		}
 		return Result{}
 	case a == nil:
-		return Result{Refusal: refuseOnlyRequested(c.GetFence(), podName(p))}
+		return Result{Refusal: refuseOnlyRequested(c.GetFence(), p.FullName())}
 	case c.GetFence() != a.GetFence():
-		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(p), a.GetFence())}
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), p.FullName(), a.GetFence())}
 	}
 	w.quarantine(a, releaseReason{
 		code:   c.GetCode(),
@@ -135,7 +135,7 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 		a.Fence = w.nextFence()
 		a.SinceWallMs = w.cmd.GetWallMs()
-		w.record(auditaction.AllocationRest, podName(a.GetPod()),
+		w.record(auditaction.AllocationRest, a.GetPod().FullName(),
 			plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(why.code))
 	}
 	if why.proof != nil && a.GetProof() == nil {
@@ -183,7 +183,7 @@ func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	for _, pubkey := range a.GetKeys() {
 		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
 	}
-	w.record(auditaction.AllocationProof, podName(a.GetPod()),
+	w.record(auditaction.AllocationProof, a.GetPod().FullName(),
 		a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
@@ -232,7 +232,7 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		keys[i] = k
 	}
-	w.recordKeys(auditaction.AllocationFree, podName(a.GetPod()), a.GetKeys(), w.holderText(a))
+	w.recordKeys(auditaction.AllocationFree, a.GetPod().FullName(), a.GetKeys(), w.holderText(a))
 	w.free(keys)
 	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the
 	// cluster.
@@ -282,19 +282,19 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	switch {
 	case old.GetPod().GetUid() != c.GetPod().GetUid():
 		return Result{
-			Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), podName(c.GetPod())),
+			Refusal: refuseUIDHoldsNothing(truncate(c.GetPod().GetUid()), c.GetPod().FullName()),
 		}
 	case old.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
-		return Result{Refusal: refuseKeysInQuarantine(podName(c.GetPod()))}
+		return Result{Refusal: refuseKeysInQuarantine(c.GetPod().FullName())}
 	case c.GetFence() != 0 && c.GetFence() != old.GetFence():
-		return Result{Refusal: refuseFenceOutdated(c.GetFence(), podName(c.GetPod()), old.GetFence())}
+		return Result{Refusal: refuseFenceOutdated(c.GetFence(), c.GetPod().FullName(), old.GetFence())}
 	}
 	a := copyAllocation(old)
 	a.LeaseUntilMs = max(a.GetLeaseUntilMs(), w.meta.GetClusterTimeMs()+c.GetDurationMs())
 	a.LeaseWaitMs = min(c.GetWaitMs(), maxWaitMS)
 	mustInsert(w.txn, tableAllocations, a)
 	if old.GetLeaseUntilMs() == 0 {
-		w.record(auditaction.LeaseBegin, podName(a.GetPod()),
+		w.record(auditaction.LeaseBegin, a.GetPod().FullName(),
 			plural(len(a.GetKeys()), "key")+w.holderText(a))
 	}
 	return Result{Value: a.GetLeaseUntilMs()}
@@ -365,7 +365,7 @@ func checkObservation(o *fsmpb.PodObservation) *Refusal {
 	case fsmpb.PodObservation_KIND_SEEN:
 	case fsmpb.PodObservation_KIND_GONE:
 		if o.GetCode() == "" {
-			return refuseQuarantineReasonMissing(podName(o.GetPod()))
+			return refuseQuarantineReasonMissing(o.GetPod().FullName())
 		}
 	case fsmpb.PodObservation_KIND_PROVEN:
 		switch o.GetProof().GetKind() {
@@ -446,6 +446,6 @@ func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) 
 		return false
 	}
 	mustInsert(w.txn, tableAllocations, a)
-	w.record(action, podName(a.GetPod()), detail)
+	w.record(action, a.GetPod().FullName(), detail)
 	return true
 }

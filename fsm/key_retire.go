@@ -99,7 +99,7 @@ func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 func (w keyTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_HELD:
-		return refuseKeyHeld(hexName(k.GetPubkey()), podName(k.GetHolder()))
+		return refuseKeyHeld(hexName(k.GetPubkey()), k.GetHolder().FullName())
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
 	case fsmpb.KeyState_KEY_STATE_DEPOSITING:
@@ -137,7 +137,7 @@ func (g *retirement) add(was *fsmpb.Key) {
 
 // addPod adds a pod if its name is not listed yet.
 func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
-	if slices.ContainsFunc(list, func(q *fsmpb.Pod) bool { return podName(q) == podName(p) }) {
+	if slices.ContainsFunc(list, func(q *fsmpb.Pod) bool { return q.FullName() == p.FullName() }) {
 		return list
 	}
 	return append(list, p)

@@ -57,11 +57,11 @@ func (c *checker) checkKeystoreRequests() {
 			continue
 		}
 		if c.view.PoolByID(r.GetPool()).GetSettings().GetNoKeystores() {
-			c.failf("pod %s requests keystores of a pool that forbids them", podName(r.GetPod()))
+			c.failf("pod %s requests keystores of a pool that forbids them", r.GetPod().FullName())
 		}
 		for _, pubkey := range r.GetReserved() {
 			if k := c.view.Key(pubkey); k.GetPaused() && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE {
-				c.failf("pod %s requests the keystore of paused key %x", podName(r.GetPod()), pubkey)
+				c.failf("pod %s requests the keystore of paused key %x", r.GetPod().FullName(), pubkey)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // keystore says that the pause of a key lists a pod.
 type keystore struct{ key, pod string }
 
-func nameAndUID(p *fsmpb.Pod) string { return podName(p) + " " + p.GetUid() }
+func nameAndUID(p *fsmpb.Pod) string { return p.FullName() + " " + p.GetUid() }
 
 func listedKeystores(v *View) (list []keystore) {
 	for p := range v.Pauses() {

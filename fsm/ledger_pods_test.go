@@ -25,7 +25,7 @@ func (l *ledger) observePods(c *fsmpb.ObservePods, before *stateCopy) {
 		fences[name] = a.GetFence()
 	}
 	for _, o := range c.GetPods() {
-		name := podName(o.GetPod())
+		name := o.GetPod().FullName()
 		h := l.pods[name]
 		if h == nil || h.uid != o.GetPod().GetUid() || h.proven || fences[name] != o.GetFence() {
 			continue
@@ -67,7 +67,7 @@ func (h *holding) prove(now, wait uint64) {
 
 func (l *ledger) renewLease(t rapid.TB, c *fsmpb.RenewLease, res Result) {
 	t.Helper()
-	h := l.pods[podName(c.GetPod())]
+	h := l.pods[c.GetPod().FullName()]
 	require.NotNil(t, h, "a lease of nobody")
 	require.Equal(t, c.GetPod().GetUid(), h.uid)
 	if h.expired && c.GetFence() == 0 { // the holder does not change
@@ -99,7 +99,7 @@ func (l *ledger) follow(t rapid.TB, c *fsmpb.Command, before, after *stateCopy) 
 			continue
 		}
 		protects := before.requests[name].GetSlashingProtection() || before.requests[name].GetRemote()
-		if p := allocateOf(c).GetPod(); p != nil && podName(p) == name {
+		if p := allocateOf(c).GetPod(); p != nil && p.FullName() == name {
 			protects = c.GetAllocate().GetSlashingProtection() || c.GetAllocateToSigner() != nil
 		}
 		require.True(t, protects, "%s got keys early and imports no watermarks", name)
@@ -117,7 +117,7 @@ func drawPods(t *rapid.T, w *stateCopy) proto.Message {
 	c := &fsmpb.ObservePods{KubernetesUid: rapid.SampledFrom([]string{"k", "k", "k", "other", ""}).Draw(t, "kubernetes")}
 	for range rapid.IntRange(1, 3).Draw(t, "pods") {
 		pod := drawPod(t)
-		a := w.allocations[podName(pod)]
+		a := w.allocations[pod.FullName()]
 		if a != nil && !oneIn(t, 4, "any UID") {
 			pod = a.GetPod()
 		}
@@ -144,7 +144,7 @@ func drawLease(t *rapid.T, w *stateCopy) proto.Message {
 		DurationMs: rapid.SampledFrom([]uint64{1, 100, 60_000, 0, 1 << 63}).Draw(t, "duration"),
 		WaitMs:     rapid.SampledFrom([]uint64{0, 100}).Draw(t, "wait"),
 	}
-	if a := w.allocations[podName(c.GetPod())]; a != nil && !oneIn(t, 4, "any UID") {
+	if a := w.allocations[c.GetPod().FullName()]; a != nil && !oneIn(t, 4, "any UID") {
 		c.Pod = a.GetPod()
 		c.Fence = rapid.SampledFrom([]uint64{0, a.GetFence(), a.GetFence(), a.GetFence() + 1}).Draw(t, "fence")
 	}

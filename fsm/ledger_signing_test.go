@@ -30,7 +30,7 @@ func (l *ledger) decideSignatures(t rapid.TB, c *fsmpb.DecideSignatures, res Res
 			for _, key := range s.GetPubkeys() {
 				refusal := decisions[0]
 				decisions = decisions[1:]
-				a := before.allocations[podName(s.GetPod())]
+				a := before.allocations[s.GetPod().FullName()]
 				holds := a.GetPod().GetUid() == s.GetPod().GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 					slices.ContainsFunc(a.GetKeys(), func(b []byte) bool { return string(b) == string(key) })
 				notHolder := refusal != nil && (refusal.Code == NotHolder || refusal.Code == NotFound)

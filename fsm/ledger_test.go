@@ -53,10 +53,10 @@ func look(v *View) *stateCopy {
 		w.keys[string(k.GetPubkey())] = proto.CloneOf(k)
 	}
 	for r := range v.Requests() {
-		w.requests[podName(r.GetPod())] = proto.CloneOf(r)
+		w.requests[r.GetPod().FullName()] = proto.CloneOf(r)
 	}
 	for a := range v.Allocations() {
-		w.allocations[podName(a.GetPod())] = proto.CloneOf(a)
+		w.allocations[a.GetPod().FullName()] = proto.CloneOf(a)
 	}
 	for d := range v.Deposits(nil) {
 		w.deposits[string(d.GetPubkey())] = proto.CloneOf(d)
@@ -97,10 +97,10 @@ func (w *stateCopy) due(without string) (n int) {
 		return 0
 	}
 	for _, k := range w.keys {
-		a := w.allocations[podName(k.GetHolder())]
+		a := w.allocations[k.GetHolder().FullName()]
 		confirmed := k.GetProof() != nil && !WaitsForDeposit(k)
 		ends := confirmed || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || podName(a.GetPod()) != without) {
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || a.GetPod().FullName() != without) {
 			n++
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && w.isSetAside(k) {
@@ -264,7 +264,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 	}
 	l.follow(t, c, before, after)
 	for pubkey, k := range before.keys {
-		if name := podName(k.GetHolder()); l.ended[name] && after.meta.GetFeatureLevel() >= PoolLevel {
+		if name := k.GetHolder().FullName(); l.ended[name] && after.meta.GetFeatureLevel() >= PoolLevel {
 			l.waits[pubkey] = proven[name]
 		}
 		if l.retired[pubkey] != "" {
@@ -287,7 +287,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 
 func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, after *stateCopy) {
 	t.Helper()
-	name := podName(c.GetPod())
+	name := c.GetPod().FullName()
 	uid := c.GetPod().GetUid()
 	n := c.GetKeys()
 	answer, ok := res.Value.(Allocated)
@@ -388,7 +388,7 @@ func (l *ledger) checkHolders(t rapid.TB, before, after *stateCopy) {
 			continue
 		}
 		if was[pubkey] != "" {
-			name := podName(before.keys[pubkey].GetHolder())
+			name := before.keys[pubkey].GetHolder().FullName()
 			require.True(t, l.ended[name] || l.retired[pubkey] != "", "key %x left %s without proof", pubkey, was[pubkey])
 			l.rested[pubkey] = true
 		}
@@ -439,7 +439,7 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 			want := before.requests[name].GetKeys()
 			p := allocateOf(c).GetPod()
 			keys := allocateOf(c).GetKeys()
-			if p != nil && podName(p) == name {
+			if p != nil && p.FullName() == name {
 				// A new UID decides for itself; the same UID never asks for fewer.
 				want = max(want, keys)
 				if before.requests[name].GetPod().GetUid() != p.GetUid() {

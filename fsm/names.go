@@ -9,9 +9,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// podName returns "namespace/name".
-func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
-
 // reserverOf returns the pod whose request reserves the key, or nil if the key is unreserved. The pod has no UID.
 func reserverOf(k *fsmpb.Key) *fsmpb.Pod {
 	namespace, name, ok := strings.Cut(k.GetReservedBy(), "/")

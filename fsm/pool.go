@@ -225,7 +225,7 @@ func (w poolTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 		has = m.GetPool()
 	}
 	if has != pool {
-		return refusePoolDiffers(podName(p), v.PoolName(has))
+		return refusePoolDiffers(p.FullName(), v.PoolName(has))
 	}
 	return nil
 }

@@ -63,11 +63,11 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	effects := MoveEffects{Losses: map[string]int{}, Shared: map[string]int{}, Unpaused: map[string]int{}}
 	follows := make(map[string]bool)
 	for _, p := range holdersOf(keys) {
-		follows[podName(p)] = w.pools().followsKeys(w.allocation(p), moving, pool)
+		follows[p.FullName()] = w.pools().followsKeys(w.allocation(p), moving, pool)
 	}
 	for _, k := range keys {
-		if h := k.GetHolder(); h != nil && !follows[podName(h)] {
-			effects.Losses[podName(h)]++
+		if h := k.GetHolder(); h != nil && !follows[h.FullName()] {
+			effects.Losses[h.FullName()]++
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 			effects.Shared[v.PoolOf(k)]++
@@ -136,8 +136,8 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 	var holders []*fsmpb.Pod
 	seen := make(map[string]bool)
 	for _, k := range keys {
-		if h := k.GetHolder(); h != nil && !seen[podName(h)] {
-			seen[podName(h)] = true
+		if h := k.GetHolder(); h != nil && !seen[h.FullName()] {
+			seen[h.FullName()] = true
 			holders = append(holders, h)
 		}
 	}
@@ -207,7 +207,7 @@ func (w poolTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || !w.allocation(h).GetRemote():
 		return w.keys().refuseInUse(k)
 	case w.request(h) != nil:
-		return refuseKeyRequested(hexName(pubkey), podName(h))
+		return refuseKeyRequested(hexName(pubkey), h.FullName())
 	}
 	return w.refuseUnfinishedWait(k)
 }
@@ -279,7 +279,7 @@ func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
 		mustInsert(w.txn, tableRequests, r)
 		w.keys().markPoolChanged(r.GetPool())
 		w.keys().trim(r)
-		w.record(auditaction.AllocationRequest, podName(c.GetPod()),
+		w.record(auditaction.AllocationRequest, c.GetPod().FullName(),
 			plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
 		w.keys().grantIfReady(w.request(c.GetPod()))
 		w.keys().assignKeys()

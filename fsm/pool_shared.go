@@ -25,7 +25,7 @@ const tablePoolPods = "pool_pods"
 func poolPodTable() *memdb.TableSchema {
 	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
 		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte {
-			return []byte(podName(m.GetPod()) + "\x00" + m.GetPod().GetUid() + "\x00")
+			return []byte(m.GetPod().FullName() + "\x00" + m.GetPod().GetUid() + "\x00")
 		}),
 		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
 }
@@ -105,11 +105,11 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	p := asked.GetPod()
 	switch {
 	case old != nil && old.GetPool() != pool.GetId():
-		return Result{Refusal: refusePoolDiffers(podName(p), w.view().PoolName(old.GetPool()))}
+		return Result{Refusal: refusePoolDiffers(p.FullName(), w.view().PoolName(old.GetPool()))}
 	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
 		if old != nil {
 			mustDelete(w.txn, tablePoolPods, old)
-			w.record(auditaction.PoolLeave, podName(p), pool.GetName()+", UID "+p.GetUid())
+			w.record(auditaction.PoolLeave, p.FullName(), pool.GetName()+", UID "+p.GetUid())
 		}
 		return Result{}
 	case old == nil:
@@ -146,7 +146,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	if m.GetState() == fsmpb.PoolPod_STATE_READY && m.GetWork() == fsmpb.PoolPod_WORK_WORKING {
 		detail += " and attesting"
 	}
-	w.record(auditaction.PoolPod, podName(p), detail)
+	w.record(auditaction.PoolPod, p.FullName(), detail)
 	return Result{}
 }
 
@@ -155,7 +155,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 func (v *View) RefuseTakenName(p *fsmpb.Pod) *Refusal {
 	for m := range v.PoolPodsNamed(p.GetNamespace(), p.GetName()) {
 		if uid := m.GetPod().GetUid(); uid != p.GetUid() {
-			return refusePoolPodNameTaken(podName(p), v.PoolName(m.GetPool()), uid)
+			return refusePoolPodNameTaken(p.FullName(), v.PoolName(m.GetPool()), uid)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
 	case m == nil:
 		return (&entryTxn{txn: v.txn, meta: v.Meta()}).pools().checkJoin(p, pool)
 	case m.GetPool() != pool.GetId():
-		return refusePoolDiffers(podName(p), v.PoolName(m.GetPool()))
+		return refusePoolDiffers(p.FullName(), v.PoolName(m.GetPool()))
 	}
 	return nil
 }

@@ -254,8 +254,8 @@ func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
 		o.keystores[string(key)] = uid
 		require.False(o.t, o.settings[pool].GetNoKeystores(), "a keystore of pool %s", pool)
 		require.GreaterOrEqual(o.t, o.view().Meta().GetClusterTimeMs(), o.stoppedAt[string(key)], "key %x has just run elsewhere", key)
-		covering := []string{"all", "pool " + pool, "pod " + podName(a.GetPod()), "key " + hexName(key)}
-		covering = append(covering, "pod "+podName(a.GetPod())+" in pool "+pool)
+		covering := []string{"all", "pool " + pool, "pod " + a.GetPod().FullName(), "key " + hexName(key)}
+		covering = append(covering, "pod "+a.GetPod().FullName()+" in pool "+pool)
 		for p := range o.view().Pauses() {
 			require.NotContains(o.t, covering, TargetName(p.GetTarget()), "a keystore of paused key %x", key)
 		}

@@ -282,12 +282,12 @@ func (c *checker) checkRestore() {
 		return
 	}
 	for r := range c.view.Requests() {
-		c.failf("pod %s waits for keys while a restore is open", podName(r.GetPod()))
+		c.failf("pod %s waits for keys while a restore is open", r.GetPod().FullName())
 	}
 	for a := range c.view.Allocations() {
 		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetLeaseUntilMs() != 0 {
 			c.failf("allocation %s is %v while a restore is open, its lease runs until %d ms",
-				podName(a.GetPod()), a.GetState(), a.GetLeaseUntilMs())
+				a.GetPod().FullName(), a.GetState(), a.GetLeaseUntilMs())
 		}
 	}
 	for d := range c.view.Deposits(nil) {

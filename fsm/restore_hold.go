@@ -170,7 +170,7 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 		}
 		wasDue := isDue(old.allocation(pod)) || isDue(backup.Allocation(pod.GetNamespace(), pod.GetName()))
 		if wasDue || slices.ContainsFunc(a.GetKeys(), hadLeft) {
-			pods = append(pods, podName(pod))
+			pods = append(pods, pod.FullName())
 		}
 	}
 	return pods

@@ -321,7 +321,7 @@ func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *R
 		Term:    w.term,
 		Action:  auditaction.KeySign.Name(),
 		Object:  hexName(pubkey),
-		Caller:  &fsmpb.Caller{Name: podName(p), Role: "pod", Credential: truncate(p.GetUid())},
+		Caller:  &fsmpb.Caller{Name: p.FullName(), Role: "pod", Credential: truncate(p.GetUid())},
 		Outcome: audit.Refused(string(refusal.Code)),
 		Detail:  truncate(refusal.Detail),
 	})

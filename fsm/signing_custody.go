@@ -22,13 +22,13 @@ func (w signingTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 // keystores while the cluster signs for it too.
 func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 	if a := w.allocation(c.GetPod()); a.GetPod().GetUid() == c.GetPod().GetUid() && a.GetRemote() != c.remote {
-		return refuseCustodyDiffers(podName(c.GetPod()), a.GetRemote())
+		return refuseCustodyDiffers(c.GetPod().FullName(), a.GetRemote())
 	}
 	if r := w.request(c.GetPod()); r.GetPod().GetUid() == c.GetPod().GetUid() && r.GetRemote() != c.remote {
-		return refuseCustodyDiffers(podName(c.GetPod()), r.GetRemote())
+		return refuseCustodyDiffers(c.GetPod().FullName(), r.GetRemote())
 	}
 	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
-		return refuseCustodyWasRemote(podName(c.GetPod()), c.GetPod().GetUid())
+		return refuseCustodyWasRemote(c.GetPod().FullName(), c.GetPod().GetUid())
 	}
 	if c.remote && w.follows(remoteUIDsAreUnique) {
 		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
@@ -47,10 +47,10 @@ func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (re
 	}
 	for _, other := range pods {
 		switch {
-		case podName(other) == podName(p):
+		case other.FullName() == p.FullName():
 			return nil
 		case refusal == nil && selected(other):
-			refusal = refuseUIDTaken(p.GetUid(), podName(other))
+			refusal = refuseUIDTaken(p.GetUid(), other.FullName())
 		}
 	}
 	return refusal
@@ -74,7 +74,7 @@ func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
 // wasRemote reports whether a pod with this namespace and name is remembered as a user of the remote signer.
 func (w signingTxn) wasRemote(name string) bool {
 	for r := range lowerBound[*fsmpb.RemotePod](w.txn, tableRemotePods, nil) {
-		if podName(r.GetPod()) == name {
+		if r.GetPod().FullName() == name {
 			return true
 		}
 	}

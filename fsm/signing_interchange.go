@@ -46,7 +46,7 @@ func (w signingTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	case k == nil:
 		return refuseKeyUnknown(hexName(h.GetPubkey()))
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && w.allocation(k.GetHolder()).GetRemote():
-		return refuseKeyHeld(hexName(h.GetPubkey()), podName(k.GetHolder()))
+		return refuseKeyHeld(hexName(h.GetPubkey()), k.GetHolder().FullName())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
 		return refuseKeyShared(hexName(h.GetPubkey()))
 	case b.GetSlot() > maxSlot, a.GetTarget() > maxSlot, a.GetSource() > a.GetTarget(), !isRoot(b.GetSigningRoot()),

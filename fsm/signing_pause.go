@@ -28,12 +28,12 @@ func AllTarget() *fsmpb.PauseTarget { return &fsmpb.PauseTarget{Scope: fsmpb.Pau
 
 // PodTarget returns the pause target that covers every pod with this name, whatever its UID.
 func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
-	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: p.FullName()}
 }
 
 // PodInPoolTarget returns the pause target that stops pods with this name from signing with the keys of one pool.
 func PodInPoolTarget(p *fsmpb.Pod, pool string) *fsmpb.PauseTarget {
-	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p), Pool: pool}
+	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: p.FullName(), Pool: pool}
 }
 
 // PoolTarget returns the target that covers every key of a pool, whichever pod has it.
@@ -227,7 +227,7 @@ const (
 )
 
 func keystoreReason(pod *fsmpb.Pod, when string) string {
-	return hadKeystore + podName(pod) + " (UID " + pod.GetUid() + ") " + when
+	return hadKeystore + pod.FullName() + " (UID " + pod.GetUid() + ") " + when
 }
 
 // pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
@@ -266,7 +266,7 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 // several pods may end the pause earlier. If only a resume can end it, that starts the wait, together with its check of the chain.
 func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeSigning) {
 	if endsWithItsPods(old) && len(old.GetPods()) == 1 {
-		w.endPause(old, c, "pod "+podName(pod)+" was proven to have stopped")
+		w.endPause(old, c, "pod "+pod.FullName()+" was proven to have stopped")
 		return
 	}
 	p := proto.CloneOf(old)

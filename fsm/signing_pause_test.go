@@ -199,7 +199,7 @@ func (l *ledger) observeActivity(c *fsmpb.ObserveActivity, before *stateCopy) {
 // requireUnpaused checks that no pause covers a signature that was allowed.
 func requireUnpaused(t rapid.TB, before *stateCopy, p *fsmpb.Pod, key []byte) {
 	t.Helper()
-	for _, name := range []string{"all", "pool " + before.poolOf[string(key)], "pod " + podName(p), "key " + hexName(key)} {
+	for _, name := range []string{"all", "pool " + before.poolOf[string(key)], "pod " + p.FullName(), "key " + hexName(key)} {
 		require.NotContains(t, before.pauses, name, "signed although paused")
 	}
 }

@@ -142,7 +142,7 @@ func (n *Node) noteOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
 	case *fsmpb.Command_Allocate:
 		// A Request in the result means that the pod has to wait for its keys.
 		if got, ok := o.value.(fsm.Allocated); ok && got.Request != nil && o.err == nil {
-			object = tracing.Pod(b.Allocate.GetPod().GetNamespace() + "/" + b.Allocate.GetPod().GetName())
+			object = tracing.Pod(b.Allocate.GetPod().FullName())
 		}
 	case *fsmpb.Command_ActOnCloud:
 		if o.err == nil {

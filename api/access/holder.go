@@ -165,7 +165,7 @@ func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 		}
 		return p, err
 	case !h.caller.mayUse(p.GetNamespace(), p.GetName()):
-		return nil, h.gate.DenyAccess(h.caller, "pod "+p.GetNamespace()+"/"+p.GetName())
+		return nil, h.gate.DenyAccess(h.caller, "pod "+p.FullName())
 	}
 	return p, nil
 }
@@ -242,7 +242,7 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	holder := k.GetHolder()
 	who := "the pod with UID " + problem.Quote(h.named.GetUid())
 	if h.named.GetUid() == "" {
-		who = "pod " + h.named.GetNamespace() + "/" + h.named.GetName()
+		who = "pod " + h.named.FullName()
 	}
 	switch {
 	case slices.ContainsFunc(pods, func(p *fsmpb.Pod) bool { return proto.Equal(p, holder) }):
@@ -252,5 +252,5 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	case holder == nil:
 		return nil, fmt.Errorf("%s has %w", who, ErrNoHolder)
 	}
-	return nil, fmt.Errorf("%s has %w: pod %s/%s holds the key now", who, ErrNoHolder, holder.GetNamespace(), holder.GetName())
+	return nil, fmt.Errorf("%s has %w: pod %s holds the key now", who, ErrNoHolder, holder.FullName())
 }

@@ -52,7 +52,7 @@ func (x itemIndex) add(view *fsm.View, it *item) {
 		x.ofKey[string(k.GetPubkey())] = append(x.ofKey[string(k.GetPubkey())], it)
 		x.inPool[view.PoolOf(k)] = append(x.inPool[view.PoolOf(k)], it)
 		if k.GetState() == held {
-			x.inPod[podName(k.GetHolder())] = append(x.inPod[podName(k.GetHolder())], it)
+			x.inPod[k.GetHolder().FullName()] = append(x.inPod[k.GetHolder().FullName()], it)
 		}
 	case it.kind == attention.SigningPaused, it.object == "":
 	case slices.Contains(aboutPools, it.kind) && !strings.Contains(it.object, "/"):
@@ -62,10 +62,8 @@ func (x itemIndex) add(view *fsm.View, it *item) {
 	}
 }
 
-func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
-
 func (x itemIndex) aboutPod(p *fsmpb.Pod) []*item {
-	return slices.Concat(x.ofPod[podName(p)], x.ofPod[p.GetUid()])
+	return slices.Concat(x.ofPod[p.FullName()], x.ofPod[p.GetUid()])
 }
 
 // aboutPool returns the items of a pool that have one of the kinds.

@@ -81,7 +81,7 @@ func (j *judge) holder(h shares.Holding) podPart {
 		part.Health = j.conclude(own, part.items)
 		return part
 	}
-	id := resultsID{pool: h.Pool, pod: podName(h.Pod), uid: h.Pod.GetUid(), keys: len(h.Keys), remote: h.Remote}
+	id := resultsID{pool: h.Pool, pod: h.Pod.FullName(), uid: h.Pod.GetUid(), keys: len(h.Keys), remote: h.Remote}
 	r := j.resultsOfKeys(id, slices.Values(h.Keys), j.userOf(h))
 	pause := j.pauseOf(h)
 	r = r.pausedBy(pause)
@@ -101,7 +101,7 @@ func (j *judge) holder(h shares.Holding) podPart {
 	if !part.Shared {
 		part.results = r
 	}
-	part.Health = j.conclude(own, slices.Concat(part.items, j.byObject.inPod[podName(h.Pod)], j.aroundPod(h, r, own)))
+	part.Health = j.conclude(own, slices.Concat(part.items, j.byObject.inPod[h.Pod.FullName()], j.aroundPod(h, r, own)))
 	return part
 }
 
@@ -135,7 +135,7 @@ func (j *judge) aroundPod(h shares.Holding, r results, own wire.Health) []*item 
 	if r.count[notActive]+r.count[hasExited] < r.keys() {
 		kinds = append(kinds, attention.PoolStopped)
 	}
-	if j.sourceWait.counts[podName(h.Pod)].waiting > 0 {
+	if j.sourceWait.counts[h.Pod.FullName()].waiting > 0 {
 		kinds = append(kinds, attention.SourceNotJustified)
 	}
 	if h.PoolPod != nil { // The chain does not say which pod has missed a shared key's duties.

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 )
 
 func podItem(kind *attention.Kind, p *fsmpb.Pod, since time.Time) item {
-	return item{kind: kind, object: p.GetNamespace() + "/" + p.GetName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
+	return item{kind: kind, object: p.FullName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
 }
 
 func (c *census) checkQuarantine(a *fsmpb.Allocation) {

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // These constants say how long a shared pool may lack working pods before an attention item appears. They are longer than
@@ -48,7 +49,7 @@ func isBroken(m *fsmpb.PoolPod) bool {
 func brokenPodsOf(view *fsm.View, pool string) (names []string) {
 	for m := range view.PoolPods(view.Pool(pool).GetId()) {
 		if isBroken(m) {
-			names = append(names, m.GetPod().GetNamespace()+"/"+m.GetPod().GetName())
+			names = append(names, m.GetPod().FullName())
 		}
 	}
 	return names

@@ -77,7 +77,7 @@ func (c *census) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beac
 		}
 	}
 	for h := range all.Holdings(view) {
-		pod := h.Pod.GetNamespace() + "/" + h.Pod.GetName()
+		pod := h.Pod.FullName()
 		pool := view.PoolName(h.Pool)
 		for _, pubkey := range h.Keys {
 			w.counts[pod] = w.counts[pod].with(pool, waiting[string(pubkey)])

@@ -127,7 +127,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 	keys := 0
 	for i, p := range pods {
 		if i == pageRows || keys >= pageKeys {
-			list.Next = podName(p.Pod)
+			list.Next = p.Pod.FullName()
 			pods = pods[:i]
 			break
 		}
@@ -136,7 +136,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 	open := v.openPods(s, pods, keys)
 	health := v.healthOf(overview.Filter{Namespace: s.namespace})
 	for _, p := range pods {
-		row := v.podRow(s, p, slices.Contains(open, podName(p.Pod)))
+		row := v.podRow(s, p, slices.Contains(open, p.Pod.FullName()))
 		row.Health = health[row.FullName]
 		v.showSigning(&row, p)
 		row.Toggle = v.Link("open", toggled(open, row.FullName))
@@ -154,7 +154,7 @@ func (v *visit) openPods(s *search, pods []pod, keys int) (open []string) {
 	chosen := strings.Split(v.Param("open"), ",")
 	for _, p := range pods {
 		byDefault := v.Param("open") == "" && (keys <= fewKeys || len(pods) == 1 || !s.namesPod(p))
-		if name := podName(p.Pod); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
+		if name := p.Pod.FullName(); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
 			open = append(open, name)
 		}
 	}

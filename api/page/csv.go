@@ -64,7 +64,7 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 func (v *visit) csvRecord(k *fsmpb.Key) []string {
 	var pods []string
 	for _, p := range v.call.PodsOf(k) {
-		pods = append(pods, podName(p))
+		pods = append(pods, p.FullName())
 	}
 	namespace, name, _ := strings.Cut(cmp.Or(v.podsOf(k)...), "/")
 	node := v.state.Allocation(namespace, name).GetNode()

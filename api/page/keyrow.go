@@ -76,7 +76,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 // before its quarantine, or the pod that has reserved it.
 func (v *visit) podsOf(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.PodsOf(k) {
-		names = append(names, podName(p))
+		names = append(names, p.FullName())
 	}
 	if name := owner(k); names == nil && name != "" {
 		return []string{name}

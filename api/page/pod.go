@@ -40,7 +40,7 @@ func (v *visit) pod() (any, error) {
 	}
 	v.View.Title = "Pod " + page.FullName
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
-	pods := slices.DeleteFunc(s.visiblePods(), func(p pod) bool { return podName(p.Pod) != page.FullName })
+	pods := slices.DeleteFunc(s.visiblePods(), func(p pod) bool { return p.Pod.FullName() != page.FullName })
 	v.addParts(page, s, pods)
 	v.addHealth(page, overview.Filter{Namespace: namespace, Pod: name})
 	for _, r := range v.SigningRefusals {

@@ -38,7 +38,7 @@ type podRow struct {
 func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	h := p.holding
 	row := podRow{
-		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
+		Name: p.GetName(), FullName: p.Pod.FullName(), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
 		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
 	waitsForRemoteKeys := h.Pod == nil && p.request.GetRemote()

@@ -80,8 +80,6 @@ type pod struct {
 	request *fsmpb.Request
 }
 
-func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
-
 // compare orders pods by namespace and name. A trailing number is compared by value, so web-2 comes before web-10.
 func (p pod) compare(q pod) int {
 	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
@@ -145,7 +143,7 @@ func (s *search) inNamespace(namespace string) bool {
 func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.state.PoolName(id) }
 
 func (s *search) namesPod(p pod) bool {
-	return s.text == "" || strings.Contains(podName(p.Pod), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
+	return s.text == "" || strings.Contains(p.Pod.FullName(), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
 		strings.Contains(strings.ToLower(p.holding.Node), s.text)
 }
 
@@ -179,7 +177,7 @@ func (s *search) namedKeys() (named []*fsmpb.Key) {
 // owner returns the name of the pod that holds or has reserved a key, or "" if there is no such pod.
 func owner(k *fsmpb.Key) string {
 	if h := k.GetHolder(); h != nil {
-		return podName(h)
+		return h.FullName()
 	}
 	return k.GetReservedBy()
 }
@@ -190,12 +188,12 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	for _, k := range named {
 		owners[owner(k)] = true
 		for _, p := range s.call.PodsOf(k) {
-			owners[podName(p)] = true
+			owners[p.FullName()] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(visible), func(p pod) bool {
 		passesFilters := s.inNamespace(p.GetNamespace()) && s.inPool(p.pool()) && p.is(s.status)
-		matchesText := s.namesPod(p) || owners[podName(p.Pod)]
+		matchesText := s.namesPod(p) || owners[p.Pod.FullName()]
 		return !passesFilters || !matchesText
 	})
 }

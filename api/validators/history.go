@@ -116,7 +116,7 @@ func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.
 		return "the pods of its shared pool sign with it: move it to another pool first"
 	}
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_HELD && view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
-		return fmt.Sprintf("pod %s/%s signs with it through the remote signer: release the pod's keys first", h.GetNamespace(), h.GetName())
+		return fmt.Sprintf("pod %s signs with it through the remote signer: release the pod's keys first", h.FullName())
 	}
 	last := k.LastEpoch(uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 	for _, clock := range clocks {

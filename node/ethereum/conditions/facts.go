@@ -130,9 +130,9 @@ func (f Facts) listState(has report) {
 		has(quarantined, "")
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		if f.View.IsWithSigner(k) {
-			has(withSigner, podName(k.GetHolder()))
+			has(withSigner, k.GetHolder().FullName())
 		} else {
-			has(inKeystore, podName(k.GetHolder()))
+			has(inKeystore, k.GetHolder().FullName())
 		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
 		has(retirementOf(k), RetiredReason(k))
@@ -207,12 +207,12 @@ func (f Facts) listMove(has report) {
 	switch {
 	case holder == nil:
 	case !f.PodFollows:
-		has(podLoses, podName(holder))
+		has(podLoses, holder.FullName())
 		nextHolder = nil
 	case f.View.Pool(f.Destination).GetSettings().GetCopies() > 0:
-		has(podFollowsIntoShared, podName(holder))
+		has(podFollowsIntoShared, holder.FullName())
 	default:
-		has(podFollows, podName(holder))
+		has(podFollows, holder.FullName())
 	}
 	before := f.pausesOf(fsm.TargetsOfPod(holder, f.View.PoolOf(f.Key)))
 	after := f.pausesOf(fsm.TargetsOfPod(nextHolder, f.Destination))
@@ -227,5 +227,3 @@ func (f Facts) listMove(has report) {
 		}
 	}
 }
-
-func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }

@@ -131,7 +131,7 @@ func (t *table) seats() []seat {
 			return other == m || sameName
 		}
 		seats[i] = seat{
-			hash: mix(hash([]byte(p.GetNamespace() + "/" + p.GetName() + "/" + p.GetUid()))), room: limitOf(m),
+			hash: mix(hash([]byte(p.FullName() + "/" + p.GetUid()))), room: limitOf(m),
 			group: slices.IndexFunc(t.ready, sameGroup), node: slices.IndexFunc(t.ready, sameNode),
 		}
 	}

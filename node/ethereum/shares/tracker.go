@@ -138,7 +138,7 @@ func (t *tracker) check(ctx context.Context) {
 			return
 		}
 		if err := t.set(ctx, view, m, nil); err != nil {
-			failure = fmt.Errorf("pod %s/%s: %w", m.GetPod().GetNamespace(), m.GetPod().GetName(), err)
+			failure = fmt.Errorf("pod %s: %w", m.GetPod().FullName(), err)
 		}
 	}
 	if failure != nil && !t.failing && ctx.Err() == nil {

@@ -77,6 +77,3 @@ func (l *leader) accessRounds(path string, kind shares.Kind) *rounds {
 		return got, err
 	})
 }
-
-// nameOf identifies a pod for rate limits. It leaves out the UID, because a caller can claim any UID, even that of another pod.
-func nameOf(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }

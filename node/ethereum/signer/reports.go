@@ -59,9 +59,9 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	}
 	// Handle one report at a time per pod name. Otherwise concurrent reports with different UIDs could all find the name free
 	// and join.
-	leave, err := s.reporting.Enter(ctx, nameOf(r.Pod))
+	leave, err := s.reporting.Enter(ctx, r.Pod.FullName())
 	if err != nil {
-		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", nameOf(r.Pod), err)
+		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", r.Pod.FullName(), err)
 	}
 	defer leave()
 	// Verify the leadership before telling a pod that it has left its pool. A deposed leader may have missed that the pod
@@ -85,7 +85,7 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 }
 
 func (s *Signer) awaitReportTurn(ctx context.Context, p *fsmpb.Pod) (leave func(), err error) {
-	return s.turns.enter(ctx, nameOf(p), later, s.chain.slot(s.clock.Now()))
+	return s.turns.enter(ctx, p.FullName(), later, s.chain.slot(s.clock.Now()))
 }
 
 // TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.
@@ -112,7 +112,7 @@ func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, e
 	}
 	if by != nil && l.changes.Take(by.GetMethod()+" "+by.GetCredential(), p.GetNamespace(), p.GetName(), time.Now()) > 0 {
 		return nil, &fsm.Refusal{
-			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", nameOf(p)),
+			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", p.FullName()),
 		}
 	}
 	return l.Session.Propose(ctx, cmd)

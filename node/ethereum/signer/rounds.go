@@ -57,7 +57,7 @@ func (r *rounds) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicK
 // join adds the key to the pod's next batch for the leader, and starts a batch if there is none. It returns the batch and the
 // key's position in it.
 func (r *rounds) join(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) (own *round, place int) {
-	pod := nameOf(p) + "/" + p.GetUid()
+	pod := p.FullName() + "/" + p.GetUid()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	own = r.gathering[pod]

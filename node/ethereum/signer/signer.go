@@ -224,7 +224,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, nameOf(p), u, s.chain.slot(s.clock.Now()))
+	leave, err := s.turns.enter(ctx, p.FullName(), u, s.chain.slot(s.clock.Now()))
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
@@ -333,7 +333,7 @@ func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) er
 	case holder == nil || holder.GetUid() == p.GetUid():
 		return err
 	default:
-		return fmt.Errorf("%w: pod %s/%s holds the key now", err, holder.GetNamespace(), holder.GetName())
+		return fmt.Errorf("%w: pod %s holds the key now", err, holder.FullName())
 	}
 }
 

@@ -86,6 +86,9 @@ func newTurns() *turns {
 
 // enter blocks until a request of the named pod may use a processor to compute a signature. slot is the current beacon chain
 // slot. After a success, the caller must call leave exactly once to release the processor.
+//
+// pod is the pod's full name. It has no UID, because a caller can claim any UID, even that of
+// another pod.
 func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
 	// The closure deliberately reads u when it is called. chargeQuota below may lower the urgency, and the final urgency
 	// determines which resources the request takes and must release.

@@ -160,7 +160,7 @@ func (c *confirmer) relistLocked(l *lookup, now time.Time) {
 		return
 	}
 	c.w.noteConfirmProblem(reason{
-		CodeContradiction, "pod " + l.pod.GetNamespace() + "/" + l.pod.GetName() + " exists but is missing from the list of pods: listing again",
+		CodeContradiction, "pod " + l.pod.FullName() + " exists but is missing from the list of pods: listing again",
 	})
 	l.due = now.Add(c.w.cfg.relistPause)
 	if now.Sub(c.relisted) >= c.w.cfg.relistPause {

@@ -210,7 +210,7 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 }
 
 func (r *run) logObservation(o *fsmpb.PodObservation) {
-	pod := o.GetPod().GetNamespace() + "/" + o.GetPod().GetName()
+	pod := o.GetPod().FullName()
 	switch o.GetKind() {
 	case fsmpb.PodObservation_KIND_PROVEN:
 		r.w.metrics.proof(o.GetProof().GetKind())

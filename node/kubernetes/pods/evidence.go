@@ -86,7 +86,7 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err e
 	case apierrors.IsNotFound(err):
 		is = podproof.Gone
 	case err != nil:
-		return false, fmt.Errorf("read pod %s/%s: %w", pod.GetNamespace(), pod.GetName(), err)
+		return false, fmt.Errorf("read pod %s: %w", pod.FullName(), err)
 	case string(found.UID) == pod.GetUid():
 		return false, nil
 	}

@@ -34,10 +34,10 @@ func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 			}),
 		})
 		if err != nil && !errors.Is(err, fsm.Refused(fsm.NotFound)) && !errors.Is(err, fsm.Refused(fsm.StaleFence)) {
-			return fmt.Errorf("withdraw the key request of pod %s/%s: %w", pod.GetNamespace(), pod.GetName(), err)
+			return fmt.Errorf("withdraw the key request of pod %s: %w", pod.FullName(), err)
 		}
 		r.w.log.Info("key request of deleted pod withdrawn",
-			"pod", pod.GetNamespace()+"/"+pod.GetName(), "uid", pod.GetUid(), "keys", request.GetKeys())
+			"pod", pod.FullName(), "uid", pod.GetUid(), "keys", request.GetKeys())
 	}
 	return nil
 }
