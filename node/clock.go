@@ -53,10 +53,8 @@ func (s *Session) logTick(ctx context.Context, elapsed time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, s.node.cfg.CommitTimeout)
 	defer cancel()
 	_, err := s.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller("clock"),
+		Caller: fsmpb.ControllerCaller("clock"),
 		Body:   fsmpb.BodyOf(&fsmpb.Tick{ElapsedMs: uint64(max(0, elapsed.Milliseconds()))}),
 	})
 	return err
 }
-
-func controllerCaller(name string) *fsmpb.Caller { return &fsmpb.Caller{Name: name, Role: "duty"} }

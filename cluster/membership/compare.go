@@ -84,7 +84,7 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 		return nil
 	}
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
-		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
+		Caller: fsmpb.ControllerCaller("members"),
 		Body:   fsmpb.BodyOf(&fsmpb.RaiseFeatureLevel{Level: level}),
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 	c.last = time.Now()
 	c.waits = 0
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
-		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
+		Caller: fsmpb.ControllerCaller("members"),
 		Body:   fsmpb.BodyOf(&fsmpb.Checkpoint{Confirmed: confirmed}),
 	})
 	if err != nil {

@@ -75,7 +75,7 @@ func (p *peers) remove(ctx context.Context, id string, c *joinContext) error {
 // deleteRecord deletes the replicated record with the member's API address and deposit settings.
 func (p *peers) deleteRecord(ctx context.Context, id string) error {
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
-		Caller: &fsmpb.Caller{Name: "members", Role: "duty"},
+		Caller: fsmpb.ControllerCaller("members"),
 		Body:   fsmpb.BodyOf(&fsmpb.RemoveMember{NodeId: id}),
 	})
 	if err != nil {

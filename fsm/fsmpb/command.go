@@ -19,3 +19,9 @@ func NewCommand(body Body) *Command {
 func BodyOf(body Body) isCommand_Body {
 	return body.asField()
 }
+
+// ControllerCaller returns the value for [Command.Caller] in the commands of the named controller.
+// Audit records call the role of a controller "duty".
+func ControllerCaller(name string) *Caller {
+	return &Caller{Name: name, Role: "duty"}
+}

@@ -93,7 +93,7 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 // created in Kubernetes.
 func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller(),
+		Caller: fsmpb.ControllerCaller(auditName),
 		Body: fsmpb.BodyOf(&fsmpb.RequestCertificates{
 			Requests: []*fsmpb.CertificateRequest{nextRequest(view, row)},
 		}),

@@ -172,7 +172,7 @@ func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster)
 	}
 	seen.Provider = w.key.provider
 	seen.Cluster = w.key.name
-	_, err := w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: fsmpb.BodyOf(seen)})
+	_, err := w.session.Propose(ctx, &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(seen)})
 	if err != nil {
 		return fmt.Errorf("record the state of Kubernetes cluster %s: %w", w.key, err)
 	}

@@ -35,7 +35,7 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 		return nil
 	}
 	identify := &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)}
-	_, err = w.session.Propose(ctx, &fsmpb.Command{Caller: controllerCaller(), Body: fsmpb.BodyOf(identify)})
+	_, err = w.session.Propose(ctx, &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(identify)})
 	if errors.Is(err, fsm.Refused(fsm.WrongState)) {
 		return reasonErrorf(CodeOtherCluster,
 			"%s was rebuilt, or is another Kubernetes cluster than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+

@@ -153,7 +153,7 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	defer clear(plain)
 	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session, func(ring *seal.Keyring) (*fsmpb.Command, error) {
 		err := sealKey(ring, command, plain)
-		return &fsmpb.Command{Caller: controllerCaller(), Body: fsmpb.BodyOf(command)}, err
+		return &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(command)}, err
 	})
 	if err != nil {
 		return fmt.Errorf("install key of logical cloud %s/%s: %w", command.GetProject(), command.GetCloud(), err)

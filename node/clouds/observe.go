@@ -12,14 +12,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// auditName identifies the controller in audit records.
+const auditName = "clouds"
+
 const (
 	maxObservations     = 1024      // This many observations fit into one command.
 	maxObservationBytes = 512 << 10 // This many bytes of observations fit into one command.
 	proposers           = 2         // This many commands are proposed concurrently.
 )
-
-// controllerCaller identifies the controller in audit records.
-func controllerCaller() *fsmpb.Caller { return &fsmpb.Caller{Name: "clouds", Role: "duty"} }
 
 // observer writes observations (progress reports about certificates and objects) to the replicated state in batches.
 type observer struct {
@@ -115,7 +115,7 @@ func (o *observer) propose(ctx context.Context, batch []*observation) error {
 		c.Observations = append(c.Observations, s.CertificateObservation)
 	}
 	_, err := o.session.Propose(ctx, &fsmpb.Command{
-		Caller: controllerCaller(), Body: fsmpb.BodyOf(c),
+		Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(c),
 	})
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.StaleGeneration)) {
 		return fmt.Errorf("propose certificate status: %w", err)

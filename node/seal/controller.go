@@ -47,7 +47,7 @@ const (
 
 // controllerRequester returns the requester that appears in the audit records of the controller's own changes.
 func controllerRequester() Requester {
-	return Requester{Caller: &fsmpb.Caller{Name: "keyring", Role: "duty"}}
+	return Requester{Caller: fsmpb.ControllerCaller("keyring")}
 }
 
 // Controller returns the controller that maintains the keyring on the leader. It creates the keyring of a new cluster,

@@ -182,7 +182,7 @@ func (e sessionError) Unwrap() error { return e.error }
 func endsSession(err error) bool { return errors.As(err, new(sessionError)) }
 
 func (c *Controller) propose(ctx context.Context, s Session, cmd *fsmpb.Command) error {
-	cmd.Caller = &fsmpb.Caller{Name: "exits", Role: "duty"}
+	cmd.Caller = fsmpb.ControllerCaller("exits")
 	_, err := s.Propose(ctx, cmd)
 	if err == nil {
 		return nil

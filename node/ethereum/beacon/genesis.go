@@ -70,7 +70,7 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 		}
 		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible(s.View())}
 		cmd := &fsmpb.Command{
-			Caller: &fsmpb.Caller{Name: "genesis", Role: "duty"}, Body: fsmpb.BodyOf(observed),
+			Caller: fsmpb.ControllerCaller("genesis"), Body: fsmpb.BodyOf(observed),
 		}
 		if observed.GetGenesisTime() == 0 || s.View().Accepts(cmd) != nil {
 			continue

@@ -88,7 +88,7 @@ func (r *JustifiedRecorder) record(
 ) error {
 	observed := &fsmpb.ObserveJustified{Epoch: justified, PresentEpoch: r.clock.EpochAt(time.Now())}
 	cmd := fsmpb.NewCommand(observed)
-	cmd.Caller = &fsmpb.Caller{Name: "justified", Role: "duty"}
+	cmd.Caller = fsmpb.ControllerCaller("justified")
 	counts := s.View().RaisesJustified(observed) && c.CheckNetwork(ctx) == nil
 	if !counts {
 		return nil

@@ -190,7 +190,7 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 			}
 		}
 		value, err := r.session.Propose(ctx, &fsmpb.Command{
-			Caller: controllerCaller(),
+			Caller: fsmpb.ControllerCaller(auditName),
 			Body:   fsmpb.BodyOf(&fsmpb.ObservePods{KubernetesUid: identity, Pods: list[:n]}),
 		})
 		if err != nil {

@@ -10,6 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
+// auditName identifies the controller in audit records.
+const auditName = "pods"
+
 // maxWithdrawn is the maximum number of key requests that one iteration of the control loop withdraws.
 const maxWithdrawn = 64
 
@@ -28,7 +31,7 @@ func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 		}
 		taken++
 		_, err := r.session.Propose(ctx, &fsmpb.Command{
-			Caller: controllerCaller(),
+			Caller: fsmpb.ControllerCaller(auditName),
 			Body: fsmpb.BodyOf(&fsmpb.Release{
 				Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUid: pod.GetUid(), Code: podproof.CodeGone,
 			}),
@@ -51,6 +54,3 @@ func (w *Watcher) abandoned(pod *fsmpb.Pod) bool {
 	return l != nil && l.synced && l.problem.code == "" && past != nil && past.deleted && w.cfg.now().Sub(past.at) >= w.cfg.withdrawAfter &&
 		w.pods[podName{pod.GetNamespace(), pod.GetName()}] == nil
 }
-
-// controllerCaller identifies the controller in audit records.
-func controllerCaller() *fsmpb.Caller { return &fsmpb.Caller{Name: "pods", Role: "duty"} }

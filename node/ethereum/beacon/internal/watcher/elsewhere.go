@@ -112,7 +112,7 @@ func (w *Watcher) report(ctx context.Context, s keystate.Session, epoch uint64, 
 
 // propose commits a command of the watcher.
 func propose(ctx context.Context, s keystate.Session, cmd *fsmpb.Command) error {
-	cmd.Caller = &fsmpb.Caller{Name: "watcher", Role: "duty"}
+	cmd.Caller = fsmpb.ControllerCaller("watcher")
 	if _, err := s.Propose(ctx, cmd); err != nil {
 		return fmt.Errorf("%w: %w", keystate.ErrCluster, err)
 	}
