@@ -269,7 +269,7 @@ func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) er
 	if err != nil {
 		return err
 	}
-	defer zeroAll(secrets)
+	defer validator.ZeroAll(secrets)
 	return keys.OnAllCores(c.Context(), len(exits), func(i int) error {
 		exit := &exits[i]
 		root := validator.ExitSigningRoot(exit.epoch, exit.index, exit.version, chain.GenesisValidatorsRoot)

@@ -95,7 +95,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	defer zeroAll(secrets)
+	defer validator.ZeroAll(secrets)
 	offer.Pubkeys = pubkeys
 	if _, err := c.Propose(fsmpb.NewCommand(offer)); err != nil {
 		return httpserver.Answer{}, err
@@ -161,12 +161,6 @@ func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*v
 		pubkeys[i] = pubkey[:]
 		return nil
 	})
-}
-
-func zeroAll(secrets []*validator.SecretKey) {
-	for _, secret := range secrets {
-		secret.Zero()
-	}
 }
 
 // signDepositData signs deposit data with the amount and the withdrawal credentials in each key's record. These credentials
@@ -235,7 +229,7 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	defer zeroAll(secrets)
+	defer validator.ZeroAll(secrets)
 	page, err := s.signDepositData(c, view, secrets, pubkeys)
 	page.Next = next
 	page.LeftOut = leftOut
@@ -334,7 +328,7 @@ func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsm
 			return httpserver.Int(fsm.FirstOfferedIndex + searched), nil
 		}
 		secrets, pubkeys, err := s.derive(ctx, fsm.FirstOfferedIndex+searched, offerPage)
-		zeroAll(secrets)
+		validator.ZeroAll(secrets)
 		if err != nil {
 			return 0, err
 		}

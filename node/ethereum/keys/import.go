@@ -55,7 +55,7 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 	secrets = make([]*validator.SecretKey, len(keys))
 	defer func() {
 		if err != nil {
-			zeroAll(secrets)
+			validator.ZeroAll(secrets)
 			secrets = nil
 		}
 	}()
@@ -100,12 +100,4 @@ func (s *Store) openImported(k *fsmpb.Key) (*validator.SecretKey, error) {
 		return nil, fmt.Errorf("open imported key 0x%x: %w", k.GetPubkey(), err)
 	}
 	return secret, nil
-}
-
-func zeroAll(secrets []*validator.SecretKey) {
-	for _, secret := range secrets {
-		if secret != nil {
-			secret.Zero()
-		}
-	}
 }

@@ -58,3 +58,12 @@ func (k *SecretKey) SignHashed(root HashedRoot) Signature {
 
 // Zero clears the key from memory. Later signatures are invalid.
 func (k *SecretKey) Zero() { k.key.Reveal().Zeroize() }
+
+// ZeroAll clears all keys from memory. It skips nil entries, so the list may be partly filled.
+func ZeroAll(keys []*SecretKey) {
+	for _, key := range keys {
+		if key != nil {
+			key.Zero()
+		}
+	}
+}
