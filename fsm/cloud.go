@@ -231,7 +231,7 @@ func (w cloudTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 			continue
 		}
 		done = done && !isOpenCertificate(row)
-		leftWithoutCertificate := isRefusedCertificate(row) && row.GetPem() == ""
+		leftWithoutCertificate := row.IsRefused() && row.GetPem() == ""
 		refused = refused || leftWithoutCertificate
 		stuck = stuck || isStuck(row)
 	}

@@ -25,10 +25,6 @@ const (
 // CodeStuck means that objects of a terminated cloud cannot be removed from a cluster.
 const CodeStuck = "stuck"
 
-func isRefusedCertificate(c *fsmpb.Certificate) bool {
-	return c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
-}
-
 // installCloudKey stores the key pair of a logical cloud's user, and records the first certificate requests for that key.
 // Each key of each user has a unique number, its generation, so the command names the generation instead of the user. The
 // command is refused if a key is already stored for that generation.
@@ -205,7 +201,7 @@ func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	}
 	// Store the reported reason why the certificate is waiting. If the request was denied or has failed and still is in such
 	// a state, keep the reason for that failure instead. Lower feature levels always overwrite the reason.
-	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) {
+	if !old.IsRefused() || !row.IsRefused() || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}
 	if proto.Equal(row, old) {

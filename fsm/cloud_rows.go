@@ -125,7 +125,7 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location,
 		case HasIdentity(c, generation), cluster.GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN && row.GetPem() == "":
 			forgetCertificate(row, certificateNotNeeded)
 			row.AccountRevision = c.GetPlan().GetRevision()
-		case renew, isRefusedCertificate(row):
+		case renew, row.IsRefused():
 			row.State = certificateWanted
 		}
 		w.setWaitReason(row, "", "")

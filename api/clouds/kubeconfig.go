@@ -196,7 +196,7 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 			got.warnings = append(got.warnings, warning)
 		}
 		return nil
-	case isRefused(row):
+	case row.IsRefused():
 		reason := reasonOf(row, now)
 		return problem.New(problem.CertificateRefused, "cluster reference %s: %s (%s): update the logical cloud to request a new certificate",
 			reference, reason.Message, reason.Code)

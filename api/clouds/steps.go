@@ -19,20 +19,13 @@ func isValid(row *fsmpb.Certificate, now time.Time) bool {
 	return row.GetPem() != "" && now.Before(time.UnixMilli(row.GetNotAfterWallMs()))
 }
 
-// isRefused reports whether the certificate request was denied or has failed. No certificate is issued until an operator
-// acts.
-func isRefused(row *fsmpb.Certificate) bool {
-	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
-		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
-}
-
 // reasonOf returns why the work on a certificate record is waiting or has failed. It returns the zero value if nothing is
 // wrong.
 func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	w := wire.WaitReason{Code: row.GetCode(), Message: row.GetDetail(), Since: httpserver.Time(row.GetSinceWallMs())}
 	expired := row.GetPem() != "" && !isValid(row, now)
 	switch state := certificateState(row.GetState()); {
-	case w.Code == "" && isRefused(row):
+	case w.Code == "" && row.IsRefused():
 		w.Code = string(state)
 	case w.Code == "" && expired:
 		w.Since = httpserver.Time(row.GetNotAfterWallMs())

@@ -68,11 +68,6 @@ func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now tim
 	return false
 }
 
-func isRefused(row *fsmpb.Certificate) bool {
-	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
-		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
-}
-
 // wantsObjects reports whether the latest revision of a logical cloud's objects, such as quotas and roles, still has to be
 // applied to the Kubernetes cluster that row tracks.
 func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {

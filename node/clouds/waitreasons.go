@@ -50,7 +50,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 		if _, recent := w.reportedAt[key]; recent {
 			return
 		}
-		if isRefused(row) {
+		if row.IsRefused() {
 			return // Keep showing why the CSR was denied or failed, until the cloud is updated.
 		}
 		cloud := cloudOf(view, row)
@@ -89,7 +89,7 @@ func (w *worker) appendOutdatedLocked(
 		case len(list) == maxObservations:
 			return list
 		case seen[key]:
-		case row.GetCode() == "" || isRefused(row):
+		case row.GetCode() == "" || row.IsRefused():
 			delete(w.waited, key)
 		default:
 			list = append(list, newObservation(row, fsmpb.CertificateObservation_KIND_WAITING, reason{}))
