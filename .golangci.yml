@@ -62,7 +62,7 @@ linters:
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
             - "!${config-path}/client/cli/poolfields_test.go" # continues the server's round trip of a pool
             - "${config-path}/api/{attention,wire}/*.go"
-            - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,sleep,textfile}/**.go"
+            - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,shell,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
@@ -83,6 +83,7 @@ linters:
             - github.com/keysteward/keysteward/node/outside
             - github.com/keysteward/keysteward/node/redial
             - github.com/keysteward/keysteward/node/reload
+            - github.com/keysteward/keysteward/node/shell
             - github.com/keysteward/keysteward/node/sleep
             - github.com/keysteward/keysteward/node/test/porttest
             - github.com/keysteward/keysteward/node/test/redirecttest

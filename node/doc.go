@@ -29,6 +29,7 @@
 //	textfile    text as users save it, in any encoding
 //	reload      files that change while the process runs
 //	format      counts and amounts for people to read
+//	shell       quoting for commands that people paste
 //
 // # Calls, limits and observation
 //

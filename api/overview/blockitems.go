@@ -7,9 +7,9 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
-	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // blockMemory is how long a lost or wrongly paid block stays on the attention list.

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/clouds"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // ownCloudsPath is the only page of the role user. It is no view, because those come with figures about the whole cluster.

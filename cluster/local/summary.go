@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // summary describes the running cluster and suggests commands.
@@ -53,7 +55,7 @@ func (s summary) String() string {
 		fmt.Fprintf(&b, "  %-12s %s\n", "context", s.Context.note)
 	}
 	fmt.Fprintf(&b, "\nTry in another terminal:\n")
-	try(&b, "see what the cluster is doing", quote(s.Binary)+" status --watch "+s.access())
+	try(&b, "see what the cluster is doing", shell.Path(s.Binary)+" status --watch "+s.access())
 	try(&b, "keys for another pod", s.allocate())
 	if s.HasSharedPool {
 		try(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C", s.joinPool())
@@ -70,7 +72,7 @@ func (s summary) String() string {
 
 func (s summary) joinPool() string {
 	return fmt.Sprintf("%s validator --dir %s --pool %s shared-new",
-		quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")), quote(s.Dir), examplePool)
+		shell.Path(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")), shell.Path(s.Dir), examplePool)
 }
 
 // maxColumns is the line width at which the launcher wraps commands. A single long path or flag can exceed it.
@@ -103,7 +105,7 @@ func try(b *strings.Builder, what, command string) {
 func (s summary) allocate() string {
 	pod := fmt.Sprintf("validator-%d", s.Next)
 	return fmt.Sprintf("%s allocate %s --pod %s --keys 2 --out %s --layout teku",
-		quote(s.Binary), s.access(), pod, quote(filepath.Join(s.Dir, "pods", pod)))
+		shell.Path(s.Binary), s.access(), pod, shell.Path(filepath.Join(s.Dir, "pods", pod)))
 }
 
 // access returns the flags that make a suggested command connect to this cluster. They include --context even if this
@@ -117,20 +119,9 @@ func (s summary) access() string {
 	for i, n := range s.Nodes {
 		urls[i] = n.API
 	}
-	access := "--server " + strings.Join(urls, ",") + " --token-file " + quote(s.OperatorTokenFile)
+	access := "--server " + strings.Join(urls, ",") + " --token-file " + shell.Path(s.OperatorTokenFile)
 	if s.CAFile != "" {
-		access += " --ca-file " + quote(s.CAFile)
+		access += " --ca-file " + shell.Path(s.CAFile)
 	}
 	return access
-}
-
-// quote returns the path as one shell word.
-func quote(path string) string {
-	plain := func(r rune) bool {
-		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || strings.ContainsRune("/._-+:@%,=", r)
-	}
-	if path != "" && strings.IndexFunc(path, func(r rune) bool { return !plain(r) }) < 0 {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

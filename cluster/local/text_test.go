@@ -12,17 +12,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 func TestQuotedPathIsOneShellWord(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[ -~\t\n]{0,20}`).Draw(t, "path")
-		out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", "printf %s "+quote(text)).Output()
+		out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", "printf %s "+shell.Path(text)).Output()
 		require.NoError(t, err)
 		require.Equal(t, text, string(out))
 	})
-	require.Equal(t, "/plain/path-1.2", quote("/plain/path-1.2"))
+	require.Equal(t, "/plain/path-1.2", shell.Path("/plain/path-1.2"))
 }
 
 func exampleSummary() summary {

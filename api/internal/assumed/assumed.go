@@ -5,11 +5,11 @@ package assumed
 import (
 	"fmt"
 
-	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // graceEpochs is how long the chain may stay below an assumed source.

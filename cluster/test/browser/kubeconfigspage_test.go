@@ -20,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
+	"github.com/keysteward/keysteward/node/shell"
 	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -201,7 +202,7 @@ func (in *installation) follow(step int) {
 }
 
 func (in *installation) start(command string) func() (string, error) {
-	return in.operator.start("bash -o pipefail -c '" + strings.ReplaceAll(command, "'", `'\''`) + "'")
+	return in.operator.start("bash -o pipefail -c " + shell.Quote(command))
 }
 
 func (in *installation) run(command string) string { return in.operator.succeeds(in.start(command)) }

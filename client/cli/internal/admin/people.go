@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 func PeopleCommand(a *kit.App) *cobra.Command {
@@ -123,14 +124,14 @@ func (f *personFlags) printWhatOutlasts(cmd *cobra.Command, result wire.Suspensi
 	note := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine(text)) }
 	for _, d := range result.Downloads {
 		note("keys and other users' kubeconfigs outlast the suspension; see what she downloaded: " +
-			"keysteward audit list --action " + d.Action + " --caller " + shellWord(d.Caller))
+			"keysteward audit list --action " + d.Action + " --caller " + shell.Word(d.Caller))
 	}
 	for _, subject := range result.Subjects {
 		kept := "any role"
 		if !slices.Contains(result.Suspension.Subjects, subject) {
 			kept = "her clouds and any role"
 		}
-		note("to end " + kept + " under another address too: keysteward people suspend " + shellWord(subjectPrefix+subject))
+		note("to end " + kept + " under another address too: keysteward people suspend " + shell.Word(subjectPrefix+subject))
 	}
 }
 
@@ -166,7 +167,7 @@ func suspensionSummary(result wire.SuspensionResult) string {
 	}
 	parts := []string{text}
 	for _, subject := range result.Renamed {
-		word := kit.OneLine(shellWord(subjectPrefix + subject))
+		word := kit.OneLine(shell.Word(subjectPrefix + subject))
 		parts = append(parts, "she keeps any role under another address until: keysteward people suspend "+word)
 	}
 	return strings.Join(parts, "; ")
@@ -216,7 +217,7 @@ func warnOfOtherSuspensions(ctx context.Context, cmd *cobra.Command, c *client.C
 	hers := namesInSuspension(lifted)
 	for _, s := range list {
 		if slices.ContainsFunc(namesInSuspension(s), func(name string) bool { return slices.Contains(hers, name) }) {
-			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shellWord(personText(s)))
+			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shell.Word(personText(s)))
 		}
 	}
 }

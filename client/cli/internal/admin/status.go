@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 // recentEvents is the number of events that status --watch shows.
@@ -104,11 +105,11 @@ func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *sta
 		v.source = "answered by " + v.memberName(o.Node)
 	}
 	if kit.OnCommandLine(cmd, "server") {
-		v.flags = " --server " + shellWord(strings.Join(f.Servers, ","))
+		v.flags = " --server " + shell.Word(strings.Join(f.Servers, ","))
 	}
 	for _, flag := range []string{kit.FlagContext, "token-file", "ca-file", "client-cert", "client-key"} {
 		if kit.OnCommandLine(cmd, flag) {
-			v.flags += " --" + flag + " " + shellWord(kit.FlagText(cmd, flag))
+			v.flags += " --" + flag + " " + shell.Word(kit.FlagText(cmd, flag))
 		}
 	}
 	return v

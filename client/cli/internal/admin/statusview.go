@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/shell"
 )
 
 const (
@@ -186,16 +186,7 @@ func (v *statusView) remedy(item wire.AttentionItem) string {
 	}
 	const oneMoreKey = 33
 	eth, _ := missing.Int64()
-	return fmt.Sprintf("%s fund --dir %s --eth %d", shellWord(v.program+"-local"), shellWord(v.localDir), eth+oneMoreKey)
-}
-
-var unquotedWord = regexp.MustCompile(`^[\w./:,@+-]+$`)
-
-func shellWord(text string) string {
-	if unquotedWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return fmt.Sprintf("%s fund --dir %s --eth %d", shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+oneMoreKey)
 }
 
 // joined joins the parts that are not empty.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/devnet"
+	"github.com/keysteward/keysteward/node/shell"
 	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
@@ -63,7 +64,7 @@ func run(ctx context.Context) (err error) {
 	}
 	n := d.Nodes
 	fmt.Fprintf(os.Stdout, summary, n.APIs()[0], n.AdminToken(), d.BeaconAPI, d.ExecutionRPC, n.PID(0), n.PID(1), n.PID(2),
-		quote(d.Path("env")), d.Dir)
+		shell.Quote(d.Path("env")), d.Dir)
 	for d.Broken() == nil {
 		if sleep.For(ctx, time.Second) != nil {
 			return nil
@@ -83,18 +84,13 @@ func writeEnv(d *devnet.Devnet) error {
 		{"BEACON_API", d.BeaconAPI},
 		{"EXECUTION_RPC", d.ExecutionRPC},
 	} {
-		fmt.Fprintf(&env, "export %s=%s\n", v[0], quote(v[1]))
+		fmt.Fprintf(&env, "export %s=%s\n", v[0], shell.Quote(v[1]))
 	}
-	fmt.Fprintf(&env, "export PATH=%s:\"$PATH\"\n", quote(filepath.Dir(d.Program)))
-	fmt.Fprintf(&env, "devnet_validator() { %s \"$@\"; }\n", quote(append([]string{d.Validator()}, d.ValidatorFlags()...)...))
+	fmt.Fprintf(&env, "export PATH=%s:\"$PATH\"\n", shell.Quote(filepath.Dir(d.Program)))
+	command := []string{shell.Quote(d.Validator())}
+	for _, word := range d.ValidatorFlags() {
+		command = append(command, shell.Quote(word))
+	}
+	fmt.Fprintf(&env, "devnet_validator() { %s \"$@\"; }\n", strings.Join(command, " "))
 	return os.WriteFile(d.Path("env"), []byte(env.String()), 0o600)
-}
-
-// quote returns the words as a shell reads them.
-func quote(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return strings.Join(quoted, " ")
 }
