@@ -1,8 +1,19 @@
 package fsm
 
 import (
+	"crypto/sha256"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -10,12 +21,201 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// fillMessage sets every field, to find fields that a copy lacks.
+// copyCase calls one function that copies a message field by field.
+type copyCase struct {
+	// run returns a message with every field set, and its copy.
+	run func() (original, copied proto.Message)
+	// drops has the fields that the copy must leave empty. It must keep all others.
+	drops []string
+}
+
+// copyCases has a case for each function that copies a message by hand, by the function's name.
+var copyCases = map[string]copyCase{
+	"copyAllocation": copying(copyAllocation),
+	"copyDeposit":    copying(copyDeposit),
+	"copyKey":        copying(copyKey),
+	"copyNetwork":    copying(copyNetwork),
+	"copyPool":       copying(copyPool),
+	"copyRequest":    copying(copyRequest),
+	"copySeal":       copying(copySeal),
+	// The bound holds only for an unchanged history, and a history is copied to be changed.
+	"copyHistory": copying(copyHistory, "source_bound"),
+	// The old audit format has neither field.
+	"plainCaller": copying(plainCaller, "method", "credential"),
+
+	"copyCloud": {run: func() (original, copied proto.Message) {
+		cloud := filled(&fsmpb.LogicalCloud{})
+		row := filled(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: cloud}})
+		next, _ := copyCloud(row)
+		return row, next
+	}},
+	"copyMeta": {run: func() (original, copied proto.Message) {
+		meta := filled(&fsmpb.Meta{})
+		meta.ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1})
+		return meta, copyMeta(meta)
+	}},
+	"dropSignedBytes": copying(func(a *fsmpb.Attempt) *fsmpb.Attempt {
+		attempts := []*fsmpb.Attempt{a}
+		dropSignedBytes(attempts)
+		return attempts[0]
+	}, "raw", "head_block", "final_block"),
+	"planWithRevision": copying(func(p *fsmpb.CloudPlan) *fsmpb.CloudPlan {
+		return planWithRevision(p, p.GetRevision())
+	}),
+	"resealOne": {run: func() (original, copied proto.Message) {
+		seed := filled(&fsmpb.Secret{})
+		seed.Name = SecretSeed
+		w := beginEntry(New().store.Load().db, 1, 1)
+		defer w.abort()
+		mustInsert(w.txn, tableSecrets, seed)
+		sum := sha256.Sum256(seed.GetSealed())
+		same := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sum[:], Sealed: seed.GetSealed()}
+		if !w.seal().resealOne(same) {
+			panic("the seed was not stored again")
+		}
+		return seed, w.seal().secret(SecretSeed)
+	}},
+}
+
+// notCopies has the functions that [copiesByHand] finds although they start a new message, of
+// which the other fields are meant to be empty.
+var notCopies = []string{
+	"WantedSettings", "choiceOf", "continueRow", "extendedAllocation", "removeRow",
+}
+
+func copying[T any, M interface {
+	*T
+	proto.Message
+}](copyOf func(M) M, drops ...string) copyCase {
+	run := func() (original, copied proto.Message) {
+		message := filled(M(new(T)))
+		return message, copyOf(message)
+	}
+	return copyCase{run: run, drops: drops}
+}
+
+func TestCopiesForgetNothing(t *testing.T) {
+	t.Parallel()
+	for name, c := range copyCases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			original, copied := c.run()
+			require.Empty(t, emptyFields(original), "the test has to fill every field")
+			require.ElementsMatch(t, c.drops, emptyFields(copied), "the fields that the copy lacks")
+			want := proto.Clone(original)
+			fields := want.ProtoReflect().Descriptor().Fields()
+			for _, field := range c.drops {
+				want.ProtoReflect().Clear(fields.ByName(protoreflect.Name(field)))
+			}
+			require.True(t, proto.Equal(want, copied), "%v\n%v", want, copied)
+		})
+	}
+}
+
+func TestEveryCopyHasACase(t *testing.T) {
+	t.Parallel()
+	names, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	var found []string
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		require.NoError(t, err)
+		for _, declaration := range file.Decls {
+			if f, ok := declaration.(*ast.FuncDecl); ok && copiesByHand(f) {
+				found = append(found, f.Name.Name)
+			}
+		}
+	}
+	known := slices.AppendSeq(slices.Clone(notCopies), maps.Keys(copyCases))
+	for _, name := range found {
+		assert.True(t, slices.Contains(known, name), "add %s to copyCases, or to notCopies", name)
+	}
+	for _, name := range notCopies {
+		assert.Contains(t, found, name, "remove it from notCopies")
+	}
+}
+
+var copyName = regexp.MustCompile(`^([cC]opy|[cC]lone)[A-Z]`)
+
+// copiesByHand reports whether a function is named like a copy, or looks like one: its signature
+// has a type of message, and it fills a literal of that type from getters of the same names.
+func copiesByHand(f *ast.FuncDecl) bool {
+	found := copyName.MatchString(f.Name.Name)
+	signature := strings.FieldsFunc(types.ExprString(f.Type), func(r rune) bool {
+		return strings.ContainsRune("()[]*, ", r)
+	})
+	ast.Inspect(f, func(node ast.Node) bool {
+		if literal, ok := node.(*ast.CompositeLit); ok && literal.Type != nil {
+			name := types.ExprString(literal.Type)
+			inSignature := strings.HasPrefix(name, "fsmpb.") && slices.Contains(signature, name)
+			found = found || inSignature && countCopiedFields(literal) >= 2
+		}
+		return !found
+	})
+	return found
+}
+
+// countCopiedFields counts the fields of a literal that have the form "Name: x.GetName()".
+func countCopiedFields(literal *ast.CompositeLit) (count int) {
+	for _, element := range literal.Elts {
+		field, ok := element.(*ast.KeyValueExpr)
+		if !ok {
+			continue
+		}
+		getter := ".Get" + types.ExprString(field.Key) + "()"
+		if strings.HasSuffix(types.ExprString(field.Value), getter) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestCopiesShareNoList(t *testing.T) {
+	t.Parallel()
+	request := &fsmpb.Request{Reserved: pubkeys(0, 2)}
+	copyRequest(request).Reserved[0] = nil
+	require.Equal(t, pubkeys(0, 2), request.GetReserved())
+	allocation := &fsmpb.Allocation{Keys: pubkeys(0, 2)}
+	copyAllocation(allocation).Keys[0] = nil
+	require.Equal(t, pubkeys(0, 2), allocation.GetKeys())
+	deposit := &fsmpb.Deposit{Attempts: []*fsmpb.Attempt{{Nonce: 1}}, Losses: []*fsmpb.Loss{{Nonce: 2}}}
+	c := copyDeposit(deposit)
+	c.Attempts[0] = nil
+	c.Losses[0] = nil
+	require.NotNil(t, deposit.GetAttempts()[0])
+	require.NotNil(t, deposit.GetLosses()[0])
+	meta := &fsmpb.Meta{}
+	fillMessage(meta.ProtoReflect())
+	before := proto.CloneOf(meta)
+	m := copyMeta(meta)
+	m.KeyCounts[0]++
+	m.DepositCounts[0]++
+	m.Seal.Revision++
+	m.Seal.Versions[0].Uses++
+	require.True(t, proto.Equal(before, meta))
+}
+
+func filled[M proto.Message](m M) M {
+	fillMessage(m.ProtoReflect())
+	return m
+}
+
+// fillMessage sets every field, to find fields that a copy lacks. Of a oneof it sets the first
+// field, unless one is already set.
 func fillMessage(m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		if f.ContainingOneof() != nil && m.WhichOneof(f.ContainingOneof()) != nil {
+			continue
+		}
+		if f.IsMap() {
+			entries := m.Mutable(f).Map()
+			key := protoreflect.ValueOfString(string(f.Name())).MapKey()
+			entries.Set(key, fillValue(f.MapValue(), entries.NewValue()))
 			continue
 		}
 		if f.IsList() {
@@ -54,61 +254,24 @@ func fillValue(f protoreflect.FieldDescriptor, empty protoreflect.Value) protore
 	}
 }
 
-func TestCopiesForgetNothing(t *testing.T) {
-	t.Parallel()
-	key := &fsmpb.Key{}
-	request := &fsmpb.Request{}
-	allocation := &fsmpb.Allocation{}
-	deposit := &fsmpb.Deposit{}
-	meta := &fsmpb.Meta{}
-	meta.ProtoReflect().SetUnknown([]byte{0xf8, 0x7f, 1})
-	for _, x := range []struct {
-		row  proto.Message
-		copy func() proto.Message
-	}{
-		{key, func() proto.Message { return copyKey(key) }},
-		{request, func() proto.Message { return copyRequest(request) }},
-		{allocation, func() proto.Message { return copyAllocation(allocation) }},
-		{deposit, func() proto.Message { return copyDeposit(deposit) }},
-		{meta, func() proto.Message { return copyMeta(meta) }},
-	} {
-		fillMessage(x.row.ProtoReflect())
-		require.Empty(t, emptyFields(x.row), "the test has to fill every field")
-		require.True(t, proto.Equal(x.row, x.copy()), "%v\n%v", x.row, x.copy())
-	}
-}
-
-func emptyFields(m proto.Message) (names []string) {
-	fields := m.ProtoReflect().Descriptor().Fields()
+// emptyFields returns the paths of the fields that are not set, also in nested messages. One field
+// of a oneof is enough.
+func emptyFields(m proto.Message) (paths []string) {
+	message := m.ProtoReflect()
+	fields := message.Descriptor().Fields()
 	for i := range fields.Len() {
-		if !m.ProtoReflect().Has(fields.Get(i)) {
-			names = append(names, string(fields.Get(i).Name()))
+		f := fields.Get(i)
+		if !message.Has(f) {
+			if oneof := f.ContainingOneof(); oneof == nil || message.WhichOneof(oneof) == nil {
+				paths = append(paths, string(f.Name()))
+			}
+			continue
+		}
+		if nested, ok := message.Get(f).Interface().(protoreflect.Message); ok {
+			for _, path := range emptyFields(nested.Interface()) {
+				paths = append(paths, string(f.Name())+"."+path)
+			}
 		}
 	}
-	return names
-}
-
-func TestCopiesShareNoList(t *testing.T) {
-	t.Parallel()
-	request := &fsmpb.Request{Reserved: pubkeys(0, 2)}
-	copyRequest(request).Reserved[0] = nil
-	require.Equal(t, pubkeys(0, 2), request.GetReserved())
-	allocation := &fsmpb.Allocation{Keys: pubkeys(0, 2)}
-	copyAllocation(allocation).Keys[0] = nil
-	require.Equal(t, pubkeys(0, 2), allocation.GetKeys())
-	deposit := &fsmpb.Deposit{Attempts: []*fsmpb.Attempt{{Nonce: 1}}, Losses: []*fsmpb.Loss{{Nonce: 2}}}
-	c := copyDeposit(deposit)
-	c.Attempts[0] = nil
-	c.Losses[0] = nil
-	require.NotNil(t, deposit.GetAttempts()[0])
-	require.NotNil(t, deposit.GetLosses()[0])
-	meta := &fsmpb.Meta{}
-	fillMessage(meta.ProtoReflect())
-	before := proto.CloneOf(meta)
-	m := copyMeta(meta)
-	m.KeyCounts[0]++
-	m.DepositCounts[0]++
-	m.Seal.Revision++
-	m.Seal.Versions[0].Uses++
-	require.True(t, proto.Equal(before, meta))
+	return paths
 }
