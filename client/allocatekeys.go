@@ -83,7 +83,7 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	request := options.request()
 	request.SlashingProtection = options.SlashingProtection
 	if err := checkRequest(request); err != nil {
-		return nil, refused{err}
+		return nil, refusedError{err}
 	}
 	private, recipient, err := wire.NewRecipient(options.KEM)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	}
 	request.Recipient = recipient
 	ctx, retryOptions, progress := retryUntilDone(ctx, progress)
-	clusterID, err := c.sameCluster(ctx, options, retryOptions)
+	clusterID, err := c.knownClusterID(ctx, options, retryOptions)
 	var retired Retired
 	if err == nil {
 		retired, err = c.checkStillHeld(ctx, request, options.Has, retryOptions)
@@ -106,7 +106,7 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	if err := c.addRetiredMeanwhile(ctx, &retired, options.Has, *allocation, retryOptions); err != nil {
 		return nil, err
 	}
-	set, err := c.open(private, clusterID, request, options.MinFence, *allocation)
+	set, err := c.decryptAllocation(private, clusterID, request, options.MinFence, *allocation)
 	if err != nil {
 		return nil, err
 	}
@@ -121,10 +121,10 @@ func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, 
 	request.RemoteSigner = true
 	request.Shrink = options.Shrink
 	if err := checkRequest(request); err != nil {
-		return nil, refused{err}
+		return nil, refusedError{err}
 	}
 	ctx, retryOptions, progress := retryUntilDone(ctx, progress)
-	clusterID, err := c.sameCluster(ctx, options, retryOptions)
+	clusterID, err := c.knownClusterID(ctx, options, retryOptions)
 	if err != nil {
 		return nil, markRefused(err, false)
 	}
@@ -138,7 +138,7 @@ func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, 
 	if err := checkAllocation(clusterID, request, c.minFence(request, options.MinFence), *allocation); err != nil {
 		return nil, err
 	}
-	c.sawFence(request, allocation.Fence)
+	c.recordFence(request, allocation.Fence)
 	return allocation, nil
 }
 
@@ -152,12 +152,12 @@ func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Conte
 	if progress == nil {
 		progress = func(Progress) {}
 	}
-	return ensureRequestID(ctx), call{retryForever: true, trouble: func(err error) { progress(Progress{Trouble: err}) }}, progress
+	return ensureRequestID(ctx), call{retryForever: true, onRetry: func(err error) { progress(Progress{Trouble: err}) }}, progress
 }
 
-// sameCluster returns the cluster's ID. It fails if options.ClusterID is set to a different ID.
-func (c *Client) sameCluster(ctx context.Context, options AllocateOptions, retryOptions call) (string, error) {
-	id, err := c.clusterID(ctx, retryOptions)
+// knownClusterID returns the cluster's ID. It fails if options.ClusterID is set to a different ID.
+func (c *Client) knownClusterID(ctx context.Context, options AllocateOptions, retryOptions call) (string, error) {
+	id, err := c.awaitClusterID(ctx, retryOptions)
 	if err == nil && options.ClusterID != "" && id != options.ClusterID {
 		err = fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, options.ClusterID)
 	}
@@ -177,7 +177,7 @@ func (c *Client) awaitAllocation(
 		began := c.config.Clock.Now()
 		answer, err := c.allocate(ctx, request, wait, retryOptions)
 		if err != nil {
-			return nil, stillPending(ctx, pending, markRefused(err, answer.uncertain || pending != nil))
+			return nil, asPendingError(ctx, pending, markRefused(err, answer.uncertain || pending != nil))
 		}
 		if answer.allocation != nil {
 			return answer.allocation, nil
@@ -190,13 +190,13 @@ func (c *Client) awaitAllocation(
 			pause = 0
 		}
 		if err := c.config.Clock.Sleep(ctx, pause); err != nil {
-			return nil, stillPending(ctx, pending, err)
+			return nil, asPendingError(ctx, pending, err)
 		}
 	}
 }
 
-// stillPending returns a PendingError if ctx ended while keys were pending.
-func stillPending(ctx context.Context, pending *wire.PendingAllocation, err error) error {
+// asPendingError returns a PendingError if ctx ended while keys were pending.
+func asPendingError(ctx context.Context, pending *wire.PendingAllocation, err error) error {
 	if pending == nil || ctx.Err() == nil {
 		return err
 	}
@@ -205,9 +205,9 @@ func stillPending(ctx context.Context, pending *wire.PendingAllocation, err erro
 
 var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
 
-// clusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to this ID, so the client rejects
+// awaitClusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to this ID, so the client rejects
 // answers with another ID from then on.
-func (c *Client) clusterID(ctx context.Context, retryOptions call) (string, error) {
+func (c *Client) awaitClusterID(ctx context.Context, retryOptions call) (string, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	for {
@@ -238,8 +238,8 @@ func (c *Client) checkClusterID(id string) error {
 	return nil
 }
 
-// open decrypts and checks a granted allocation.
-func (c *Client) open(
+// decryptAllocation decrypts and checks a granted allocation.
+func (c *Client) decryptAllocation(
 	private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, minFence int64, a wire.Allocation,
 ) (*KeySet, error) {
 	if err := checkAllocation(clusterID, asked, c.minFence(asked, minFence), a); err != nil {
@@ -252,7 +252,7 @@ func (c *Client) open(
 	if err != nil {
 		return nil, err
 	}
-	c.sawFence(asked, a.Fence)
+	c.recordFence(asked, a.Fence)
 	return set, nil
 }
 
@@ -263,7 +263,7 @@ func (c *Client) minFence(asked wire.AllocationRequest, given int64) int64 {
 	return max(given, c.fences[podID{asked.Namespace, asked.Pod, asked.PodUID}])
 }
 
-func (c *Client) sawFence(asked wire.AllocationRequest, fence int64) {
+func (c *Client) recordFence(asked wire.AllocationRequest, fence int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := podID{asked.Namespace, asked.Pod, asked.PodUID}

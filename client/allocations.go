@@ -164,7 +164,7 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 		return wire.PodStatus{}, err
 	}
 	q.retryForever = retryOptions.retryForever
-	q.trouble = retryOptions.trouble
+	q.onRetry = retryOptions.onRetry
 	status, err := doAs[wire.PodStatus](ctx, c, q)
 	if err != nil {
 		return status, fmt.Errorf("allocation of pod %s/%s: %w", namespace, pod, err)

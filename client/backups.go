@@ -33,7 +33,7 @@ func (c *Client) Backup(ctx context.Context, stale bool, begin func(name string)
 			}
 			out, err := begin(params["filename"])
 			if err != nil {
-				return fatal{err}
+				return fatalError{err}
 			}
 			_, err = io.Copy(localWriter{out}, body)
 			return err
@@ -55,7 +55,7 @@ type localWriter struct{ out io.Writer }
 func (l localWriter) Write(p []byte) (int, error) {
 	n, err := l.out.Write(p)
 	if err != nil {
-		return n, fatal{err}
+		return n, fatalError{err}
 	}
 	return n, nil
 }

@@ -37,12 +37,12 @@ type Client struct {
 	forwardUntil time.Time
 	// cluster is the cluster's ID, once it is known.
 	cluster string
-	// named has the cluster that each origin has named in its last answer. ownID is the cluster whose servers are asked first.
-	named map[string]string
-	ownID string
-	// shared is the last refusal that several servers gave alike, and none contradicted.
-	shared   refusalClass
-	sharedAt time.Time
+	// clusterByOrigin has the cluster that each origin has named in its last answer. ownClusterID is the cluster whose servers are asked first.
+	clusterByOrigin map[string]string
+	ownClusterID    string
+	// sharedRefusal is the last refusal that several servers gave alike, and none contradicted.
+	sharedRefusal   refusalClass
+	sharedRefusalAt time.Time
 	// fences holds the highest fencing token that the client has seen for each pod.
 	fences map[podID]int64
 }
@@ -52,7 +52,7 @@ type podID struct{ namespace, pod, uid string }
 // New checks a configuration and returns a client. It sends nothing. Errors about servers
 // and tokens wrap ErrServer and ErrToken.
 func New(config Config) (*Client, error) {
-	c := &Client{config: config.complete(), silentAfter: silentAfter, fences: map[podID]int64{}, named: map[string]string{}}
+	c := &Client{config: config.withDefaults(), silentAfter: silentAfter, fences: map[podID]int64{}, clusterByOrigin: map[string]string{}}
 	var err error
 	c.servers, c.transport, err = c.config.Open()
 	if err != nil {
@@ -99,7 +99,7 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 // Connect checks a configuration and returns its servers and a transport for short-lived use. Unlike the transport from
 // [Config.Open], it does not reload its CAs or replace its connections when files change.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
-	c = c.complete()
+	c = c.withDefaults()
 	servers, err := c.parseServers()
 	if err != nil {
 		return nil, nil, err

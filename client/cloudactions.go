@@ -130,14 +130,14 @@ func (c *Client) actOnce(
 	if err != nil {
 		return now, fmt.Errorf("%w; read status: %w", lost, err)
 	}
-	if !started(now, action, after) {
+	if !wasStartedAfter(now, action, after) {
 		return now, fmt.Errorf("%w; %w", lost, errNotStarted)
 	}
 	return now, nil
 }
 
-// started reports whether the action was started at a revision later than the given one.
-func started(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
+// wasStartedAfter reports whether the action was started at a revision later than the given one.
+func wasStartedAfter(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
 	for _, a := range s.Actions {
 		if a.Action == string(action) && a.Revision > after {
 			return true
@@ -155,7 +155,7 @@ const (
 // AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to the callback look. The
 // error is a CloudPendingError if ctx ends first.
 func (c *Client) AwaitCloud(
-	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, look func(wire.LogicalCloudStatus),
+	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, onStatus func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -165,7 +165,7 @@ func (c *Client) AwaitCloud(
 		status, err := c.CloudStatus(ctx, project, cloud)
 		if err == nil {
 			last = status
-			look(status)
+			onStatus(status)
 			if done(status) {
 				return status, nil
 			}

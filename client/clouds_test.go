@@ -42,15 +42,15 @@ func describe(t *testing.T, c *Client) {
 	require.NoError(t, err)
 }
 
-// lose drops the answer to the first matching request, which the leader processes if carriedOut.
-func lose(cluster *clienttest.Cluster, leader int, carriedOut bool, matches func(*http.Request) bool) {
+// dropFirstAnswer drops the answer to the first matching request, which the leader processes if processed.
+func dropFirstAnswer(cluster *clienttest.Cluster, leader int, processed bool, matches func(*http.Request) bool) {
 	var done atomic.Bool
 	cluster.Lead(leader)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 		if node != leader || !matches(r) || done.Swap(true) {
 			return false
 		}
-		if carriedOut {
+		if processed {
 			cluster.Serve(node, discard{http.Header{}}, r)
 		}
 		clienttest.Problem(w, http.StatusServiceUnavailable, TypeOutcomeUnknown, "a server lost its leadership")
@@ -104,7 +104,7 @@ func TestCreateAndDeleteAfterLostAnswers(t *testing.T) {
 			// The requests of describe must not use up the lost answer.
 			var described atomic.Bool
 			var attempts atomic.Int32
-			lose(cluster, 2, true, func(r *http.Request) bool {
+			dropFirstAnswer(cluster, 2, true, func(r *http.Request) bool {
 				if !described.Load() || !test.lost(r) {
 					return false
 				}
@@ -137,7 +137,7 @@ func TestActionsStartOnce(t *testing.T) {
 			t.Run(fmt.Sprint(action, taken), func(t *testing.T) {
 				t.Parallel()
 				cluster := clienttest.Start(t, 3)
-				lose(cluster, 1, taken, is("POST", "/"+string(action)))
+				dropFirstAnswer(cluster, 1, taken, is("POST", "/"+string(action)))
 				c, _ := connect(t, cluster)
 				describe(t, c)
 				want := []string{string(action)}
@@ -148,11 +148,11 @@ func TestActionsStartOnce(t *testing.T) {
 				}
 				status, err := c.Act(t.Context(), "shop", "web", action)
 				require.NoError(t, err)
-				var did []string
+				var actions []string
 				for _, a := range status.Actions {
-					did = append(did, a.Action)
+					actions = append(actions, a.Action)
 				}
-				require.Equal(t, want, did)
+				require.Equal(t, want, actions)
 			})
 		}
 	}

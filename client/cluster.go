@@ -34,12 +34,12 @@ func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
 func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	cluster, from, err := c.clusterAndServer(ctx, call{})
 	if err == nil && cluster.ClusterID == "" {
-		cluster, from = c.clusterOfOthers(ctx, cluster, from)
+		cluster, from = c.clusterFromOtherServers(ctx, cluster, from)
 	}
 	if err != nil || !slices.ContainsFunc(cluster.Nodes, func(n wire.Node) bool { return n.Lag < 0 }) {
 		return cluster, err
 	}
-	leader := c.leaderIn(cluster)
+	leader := c.trustedLeaderURL(cluster)
 	if leader == nil || origin(leader) == origin(from) || (from.Scheme == schemeHTTPS && leader.Scheme != schemeHTTPS) {
 		return cluster, nil
 	}
@@ -57,8 +57,8 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	return better, nil
 }
 
-// clusterOfOthers asks the other configured servers in turn, and returns the first answer from a node that belongs to a cluster.
-func (c *Client) clusterOfOthers(ctx context.Context, empty wire.Cluster, asked *url.URL) (wire.Cluster, *url.URL) {
+// clusterFromOtherServers asks the other configured servers in turn, and returns the first answer from a node that belongs to a cluster.
+func (c *Client) clusterFromOtherServers(ctx context.Context, empty wire.Cluster, asked *url.URL) (wire.Cluster, *url.URL) {
 	for _, server := range c.servers {
 		if origin(server) == origin(asked) {
 			continue
@@ -78,8 +78,8 @@ func (c *Client) clusterOfOthers(ctx context.Context, empty wire.Cluster, asked 
 	return empty, asked
 }
 
-// leaderIn returns the base URL of the leader, or nil if the leader is not a trusted server.
-func (c *Client) leaderIn(cluster wire.Cluster) *url.URL {
+// trustedLeaderURL returns the base URL of the leader, or nil if the leader is not a trusted server.
+func (c *Client) trustedLeaderURL(cluster wire.Cluster) *url.URL {
 	for _, node := range cluster.Nodes {
 		if node.ID == cluster.Leader {
 			return c.urlOf(node)
@@ -225,7 +225,7 @@ func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ 
 		return reply{}, false
 	}
 	// Credentials go to members only, and never from https to http.
-	target = c.member(origin(target))
+	target = c.trustedServer(origin(target))
 	usesTLS := slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS })
 	if target == nil || (usesTLS && target.Scheme != schemeHTTPS) {
 		return reply{}, false

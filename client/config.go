@@ -69,17 +69,17 @@ type Clock interface {
 	Sleep(ctx context.Context, d time.Duration) error
 }
 
-func (c Config) complete() Config {
-	orElse := func(value *time.Duration, standard time.Duration) {
+func (c Config) withDefaults() Config {
+	setDefault := func(value *time.Duration, standard time.Duration) {
 		if *value == 0 {
 			*value = standard
 		}
 	}
-	orElse(&c.DialTimeout, 3*time.Second)
-	orElse(&c.RequestTimeout, 10*time.Second)
-	orElse(&c.RetryFor, 30*time.Second)
-	orElse(&c.BackoffMin, 100*time.Millisecond)
-	orElse(&c.BackoffMax, 5*time.Second)
+	setDefault(&c.DialTimeout, 3*time.Second)
+	setDefault(&c.RequestTimeout, 10*time.Second)
+	setDefault(&c.RetryFor, 30*time.Second)
+	setDefault(&c.BackoffMin, 100*time.Millisecond)
+	setDefault(&c.BackoffMax, 5*time.Second)
 	c.BackoffMax = max(c.BackoffMax, c.BackoffMin)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -26,7 +26,7 @@ type ExportOptions struct {
 // keys must be distinct. The KeySet has no allocation, and the caller must zero it. Call HistoryOfExport afterwards to get
 // the keys' slashing protection. A Problem of type key-in-use means that a key may still sign.
 func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, options ExportOptions) (*KeySet, error) {
-	clusterID, err := c.sameCluster(ctx, AllocateOptions{}, call{})
+	clusterID, err := c.knownClusterID(ctx, AllocateOptions{}, call{})
 	if err != nil {
 		return nil, err
 	}

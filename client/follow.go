@@ -16,13 +16,13 @@ import (
 // maxEventLine bounds a line of the event stream in bytes.
 const maxEventLine = 1 << 20
 
-// Follow streams the cluster's change events to the callback, until the context ends or a server rejects the request. If a
+// Follow watches the cluster: it streams change events to the callback, until the context ends or a server rejects the request. If a
 // server fails, Follow resumes on another one after the last event that it received. An event without an ID means that
 // changes may have been missed. The first event never has an ID.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	// Discover the other members first, so that the client can fail over to them later. The error is ignored: if the server
 	// rejects this caller, the request for events below reports that too.
-	_, _, _ = c.clusterAndServer(ctx, call{trouble: func(error) {}})
+	_, _, _ = c.clusterAndServer(ctx, call{onRetry: func(error) {}})
 	// Each retry encodes this query again, so it sends the latest value of "after" and resumes after the last event.
 	query := url.Values{}
 	readAnswer := func(_ http.Header, body io.Reader) error {
@@ -47,7 +47,7 @@ func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	}
 	_, err := c.do(ctx, call{
 		method: http.MethodGet, path: "/v1/events", query: query, accept: "text/event-stream",
-		retryForever: true, trouble: func(error) {}, stream: &stream{readAnswer: readAnswer},
+		retryForever: true, onRetry: func(error) {}, stream: &stream{readAnswer: readAnswer},
 	})
 	return fmt.Errorf("follow events: %w", err)
 }

@@ -59,8 +59,8 @@ func FuzzAnswers(f *testing.F) {
 		allocation, pending, err := c.Allocate(ctx, ask("a", 1), 0)
 		require.NoError(t, ctx.Err(), "the call ends before the context")
 		some := 0
-		for _, there := range []bool{allocation != nil, pending != nil, err != nil} {
-			if there {
+		for _, isSet := range []bool{allocation != nil, pending != nil, err != nil} {
+			if isSet {
 				some++
 			}
 		}

@@ -80,12 +80,12 @@ func (c *Client) submitKeys(
 		}
 		pubkeys[i] = public.String()
 	}
-	sealed, err := status.Recipient.Seal(wire.ImportInfo(status.ClusterID), plaintext)
+	encrypted, err := status.Recipient.Seal(wire.ImportInfo(status.ClusterID), plaintext)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
 	answer, err := doAs[wire.ImportedKeys](ctx, c,
-		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: sealed, Pool: pool}})
+		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: encrypted, Pool: pool}})
 	if err != nil {
 		return nil, err
 	}

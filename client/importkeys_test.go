@@ -52,11 +52,11 @@ func TestImportKeysInBatches(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c, _ := connect(t, cluster)
 	keys := foreignKeys(t, 450)
-	var told []int
-	results, err := c.ImportKeys(t.Context(), keys, func(done int) { told = append(told, done) })
+	var reported []int
+	results, err := c.ImportKeys(t.Context(), keys, func(done int) { reported = append(reported, done) })
 	require.NoError(t, err)
 	requireImported(t, keys, results, wire.ImportResultImported)
-	require.Equal(t, []int{200, 400, 450}, told)
+	require.Equal(t, []int{200, 400, 450}, reported)
 	require.Equal(t, 3, posts(cluster))
 	require.Len(t, cluster.Imported(), 450)
 

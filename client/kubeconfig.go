@@ -66,7 +66,7 @@ func (o KubeconfigOptions) call() (call, error) {
 	names := cloudNames(o.Project, o.Cloud)
 	path := cloudPath(o.Project, o.Cloud)
 	if o.Reference != "" {
-		names = append(names, named{"cluster reference", o.Reference})
+		names = append(names, objectName{"cluster reference", o.Reference})
 		path = path + "/cluster-references/" + o.Reference
 	}
 	if err := checkNames(names...); err != nil {
@@ -86,7 +86,7 @@ func (o KubeconfigOptions) call() (call, error) {
 	return q, nil
 }
 
-func (o KubeconfigOptions) text() string {
+func (o KubeconfigOptions) describe() string {
 	text := "kubeconfig of logical cloud " + o.Project + "/" + o.Cloud
 	if o.Reference != "" {
 		text += " for cluster " + o.Reference
@@ -112,24 +112,24 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	}
 	r, err := c.do(ctx, q)
 	if err != nil {
-		return nil, 0, fmt.Errorf("%s: %w", o.text(), err)
+		return nil, 0, fmt.Errorf("%s: %w", o.describe(), err)
 	}
 	if r.status == http.StatusAccepted {
 		pending, err := decode[wire.PendingKubeconfig](r)
 		if r.cluster() == "" && pending.Step == "" { // Servers up to 0.6.0 do not name their cluster.
-			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202", o.text(), ErrAnswer)
+			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202", o.describe(), ErrAnswer)
 		}
 		if err != nil {
-			return nil, 0, fmt.Errorf("%s: %w", o.text(), err)
+			return nil, 0, fmt.Errorf("%s: %w", o.describe(), err)
 		}
-		return nil, retryAfter(r.header), &KubeconfigPendingError{Pending: pending, what: o.text()}
+		return nil, retryAfter(r.header), &KubeconfigPendingError{Pending: pending, what: o.describe()}
 	}
 	media, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if media != mediaYAML && r.cluster() == "" {
-		return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with %q", o.text(), ErrAnswer, media)
+		return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with %q", o.describe(), ErrAnswer, media)
 	}
 	if media != mediaYAML || len(r.body) == 0 {
-		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.text(), ErrAnswer, r.status, len(r.body), media)
+		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.describe(), ErrAnswer, r.status, len(r.body), media)
 	}
 	if o.Warnings != nil {
 		*o.Warnings = r.header.Values(wire.WarningHeader)
@@ -149,7 +149,7 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 	q.method = http.MethodHead
 	r, err := c.do(ctx, q)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", o.text(), err)
+		return "", fmt.Errorf("%s: %w", o.describe(), err)
 	}
 	return strings.Trim(strings.TrimPrefix(r.header.Get("ETag"), "W/"), `"`), nil
 }
@@ -173,7 +173,7 @@ func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progr
 			err = c.config.Clock.Sleep(ctx, max(pause, kubeconfigPause))
 		}
 		if err != nil && last != nil && ctx.Err() != nil {
-			return nil, &KubeconfigPendingError{Pending: last.Pending, Cause: causeOfEnd(ctx, err), what: o.text()}
+			return nil, &KubeconfigPendingError{Pending: last.Pending, Cause: causeOfEnd(ctx, err), what: o.describe()}
 		}
 		if err != nil {
 			return nil, err

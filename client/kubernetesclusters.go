@@ -26,7 +26,7 @@ func (c *Client) KubernetesClusters(provider string) KubernetesClusters {
 	return KubernetesClusters{objects: Objects[wire.KubernetesCluster]{
 		c: c, what: "Kubernetes cluster", path: pathProviders + "/" + provider + "/clusters",
 		name:   func(k wire.KubernetesCluster) string { return k.Metadata.Name },
-		parent: []named{{"cluster provider", provider}},
+		parent: []objectName{{"cluster provider", provider}},
 	}}
 }
 
@@ -79,7 +79,7 @@ func (k KubernetesClusters) MoveClouds(ctx context.Context, name string) (wire.C
 
 func (k KubernetesClusters) check(ctx context.Context, name, operation string) (wire.ClusterCheck, error) {
 	o := k.objects
-	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
+	if err := checkNames(append(o.parent, objectName{o.what, name})...); err != nil {
 		return wire.ClusterCheck{}, err
 	}
 	result, err := doAs[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + operation, wait: checkTime})
@@ -90,7 +90,7 @@ func (k KubernetesClusters) check(ctx context.Context, name, operation string) (
 }
 
 func (k KubernetesClusters) upload(
-	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, doing string, q call,
+	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte, operation string, q call,
 ) (wire.KubernetesCluster, error) {
 	var err error
 	q.body, q.contentType, err = clusterForm(wire.ClusterDescription{Metadata: metadata, Spec: k.spec}, kubeconfig)
@@ -98,7 +98,7 @@ func (k KubernetesClusters) upload(
 		return wire.KubernetesCluster{}, err
 	}
 	defer clear(q.body)
-	return k.objects.one(ctx, metadata.Name, doing, q)
+	return k.objects.requestOne(ctx, metadata.Name, operation, q)
 }
 
 // clusterForm returns a multipart body (RFC 7578). It contains a credential.
@@ -134,20 +134,20 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 
 // Labels returns the labels of a cluster. Keysteward only stores them.
 func (k KubernetesClusters) Labels(cluster string) Objects[wire.ClusterLabel] {
-	return ofCluster(k, cluster, "cluster label", "labels", func(l wire.ClusterLabel) string { return l.ClusterLabel })
+	return objectsOfCluster(k, cluster, "cluster label", "labels", func(l wire.ClusterLabel) string { return l.ClusterLabel })
 }
 
 // KeyValues returns the key-values of a cluster. Keysteward only stores them.
 func (k KubernetesClusters) KeyValues(cluster string) Editable[wire.KeyValues] {
 	return Editable[wire.KeyValues]{
-		ofCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string { return kv.Metadata.Name }),
+		objectsOfCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string { return kv.Metadata.Name }),
 	}
 }
 
-func ofCluster[T any](k KubernetesClusters, cluster, what, segment string, name func(T) string) Objects[T] {
+func objectsOfCluster[T any](k KubernetesClusters, cluster, what, segment string, name func(T) string) Objects[T] {
 	o := k.objects
 	return Objects[T]{
 		c: o.c, what: what, path: o.path + "/" + cluster + "/" + segment, name: name,
-		parent: slices.Concat(o.parent, []named{{o.what, cluster}}),
+		parent: slices.Concat(o.parent, []objectName{{o.what, cluster}}),
 	}
 }

@@ -26,7 +26,7 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 		return wire.Lease{}, err
 	}
 	q.path += "/lease"
-	q.patient = true
+	q.retryGatewayErrors = true
 	q.query = url.Values{"podUid": {podUID}}
 	if begin {
 		q.query.Set("begin", "true")
@@ -56,7 +56,7 @@ func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	if known == "" {
 		return refusal
 	}
-	id, err := c.clusterID(ctx, call{trouble: func(error) {}})
+	id, err := c.awaitClusterID(ctx, call{onRetry: func(error) {}})
 	if err != nil {
 		return fmt.Errorf("identify the cluster that rejected the lease: %w", err)
 	}

@@ -146,18 +146,18 @@ func TestSeed(t *testing.T) {
 	status, err := c.Seed(t.Context())
 	require.NoError(t, err)
 	require.False(t, status.Installed)
-	seal := func(status wire.SeedStatus, fill byte) error {
+	submitSeed := func(status wire.SeedStatus, fill byte) error {
 		seed := make([]byte, 64)
 		seed[0] = fill
-		sealed, err := status.Recipient.Seal(wire.SeedInfo(status.ClusterID), seed)
+		encrypted, err := status.Recipient.Seal(wire.SeedInfo(status.ClusterID), seed)
 		require.NoError(t, err)
-		return c.PutSeed(t.Context(), wire.SealedSeed{Recipient: status.Recipient, Sealed: sealed})
+		return c.PutSeed(t.Context(), wire.SealedSeed{Recipient: status.Recipient, Sealed: encrypted})
 	}
-	require.NoError(t, seal(status, 1))
-	require.NoError(t, seal(status, 1))
-	require.True(t, IsType(seal(status, 2), TypeSeedExists))
+	require.NoError(t, submitSeed(status, 1))
+	require.NoError(t, submitSeed(status, 1))
+	require.True(t, IsType(submitSeed(status, 2), TypeSeedExists))
 	cluster.ChangeRecipient()
-	require.True(t, IsType(seal(status, 1), TypeStaleRecipient))
+	require.True(t, IsType(submitSeed(status, 1), TypeStaleRecipient))
 }
 
 // Valid names are those of Kubernetes, and cannot change the path of a request.
@@ -209,9 +209,9 @@ func FuzzOpenSecrets(f *testing.F) {
 	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, plaintext []byte, key string) {
 		request := ask("a", 1)
-		sealed, err := recipient.Seal(wire.AllocationInfo("c", request.Namespace, request.Pod, request.PodUID), plaintext)
+		encrypted, err := recipient.Seal(wire.AllocationInfo("c", request.Namespace, request.Pod, request.PodUID), plaintext)
 		require.NoError(t, err)
-		a := wire.Allocation{ClusterID: "c", Fence: 1, Keys: []string{key}, Secrets: sealed}
+		a := wire.Allocation{ClusterID: "c", Fence: 1, Keys: []string{key}, Secrets: encrypted}
 		set, err := openSecrets(private, "c", request, a)
 		if err != nil {
 			require.ErrorIs(t, err, ErrAnswer)

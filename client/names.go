@@ -19,20 +19,20 @@ const (
 )
 
 var (
-	label     = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-	subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
-	uid       = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
-	object    = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$`)
+	labelPattern      = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	subdomainPattern  = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+	uidPattern        = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
+	objectNamePattern = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$`)
 )
 
 // CheckPod checks names as Kubernetes does. A namespace is an RFC 1123 label of at most 63 bytes, and a pod's name is a
 // subdomain of at most 253 bytes. Errors wrap ErrRequest.
 func CheckPod(namespace, pod string) error {
-	if len(namespace) > maxLabel || !label.MatchString(namespace) {
+	if len(namespace) > maxLabel || !labelPattern.MatchString(namespace) {
 		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
 			ErrRequest, namespace, maxLabel)
 	}
-	if len(pod) > maxSubdomain || !subdomain.MatchString(pod) {
+	if len(pod) > maxSubdomain || !subdomainPattern.MatchString(pod) {
 		return fmt.Errorf("%w: pod name %.80q: expected 1 to %d lower-case letters, digits, dashes and dots, as in a DNS name",
 			ErrRequest, pod, maxSubdomain)
 	}
@@ -42,7 +42,7 @@ func CheckPod(namespace, pod string) error {
 // CheckPodUID checks a UID: 1 to 128 letters, digits, dots, underscores and dashes. Errors
 // wrap ErrRequest.
 func CheckPodUID(podUID string) error {
-	if len(podUID) > maxUID || !uid.MatchString(podUID) {
+	if len(podUID) > maxUID || !uidPattern.MatchString(podUID) {
 		return fmt.Errorf("%w: pod UID %.80q: expected 1 to %d letters, digits, dots, underscores and dashes", ErrRequest, podUID, maxUID)
 	}
 	return nil
@@ -65,7 +65,7 @@ func checkRequest(r wire.AllocationRequest) error {
 // or digit at both ends. The first argument is the kind of object for the error message, such as "project". Errors wrap
 // ErrRequest.
 func CheckObject(what, name string) error {
-	if len(name) > maxObject || !object.MatchString(name) {
+	if len(name) > maxObject || !objectNamePattern.MatchString(name) {
 		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+
 			"with a letter or digit at both ends", ErrRequest, what, name, maxObject)
 	}

@@ -18,10 +18,11 @@ type Objects[T any] struct {
 	what   string
 	path   string
 	name   func(T) string
-	parent []named
+	parent []objectName
 }
 
-type named struct{ what, name string }
+// objectName is a name to validate, with the kind of its object for the error.
+type objectName struct{ what, name string }
 
 // Editable are objects that can be changed after their creation.
 type Editable[T any] struct{ Objects[T] }
@@ -50,32 +51,32 @@ func (c *Client) LogicalClouds(project string) Editable[wire.LogicalCloud] {
 	return Editable[wire.LogicalCloud]{Objects[wire.LogicalCloud]{
 		c: c, what: "logical cloud", path: pathProjects + "/" + project + "/logical-clouds",
 		name:   func(l wire.LogicalCloud) string { return l.Metadata.Name },
-		parent: []named{{"project", project}},
+		parent: []objectName{{"project", project}},
 	}}
 }
 
 // References returns the cluster references of a logical cloud.
 func (c *Client) References(project, cloud string) Editable[wire.ClusterReference] {
-	return ofCloud(c, project, cloud, "cluster reference",
+	return objectsOfCloud(c, project, cloud, "cluster reference",
 		"cluster-references", func(r wire.ClusterReference) string { return r.Metadata.Name })
 }
 
 // Permissions returns the user permissions of a logical cloud.
 func (c *Client) Permissions(project, cloud string) Editable[wire.UserPermission] {
-	return ofCloud(c, project, cloud, "user permission", "user-permissions", func(p wire.UserPermission) string { return p.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "user permission", "user-permissions", func(p wire.UserPermission) string { return p.Metadata.Name })
 }
 
 // Quotas returns the cluster quotas of a logical cloud.
 func (c *Client) Quotas(project, cloud string) Editable[wire.ClusterQuota] {
-	return ofCloud(c, project, cloud, "cluster quota", "cluster-quotas", func(q wire.ClusterQuota) string { return q.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "cluster quota", "cluster-quotas", func(q wire.ClusterQuota) string { return q.Metadata.Name })
 }
 
 // KeyValues returns the key-values of a logical cloud. Keysteward only stores them.
 func (c *Client) KeyValues(project, cloud string) Editable[wire.KeyValues] {
-	return ofCloud(c, project, cloud, "key-values", "kv-pairs", func(k wire.KeyValues) string { return k.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "key-values", "kv-pairs", func(k wire.KeyValues) string { return k.Metadata.Name })
 }
 
-func ofCloud[T any](c *Client, project, cloud, what, segment string, name func(T) string) Editable[T] {
+func objectsOfCloud[T any](c *Client, project, cloud, what, segment string, name func(T) string) Editable[T] {
 	return Editable[T]{Objects[T]{
 		c: c, what: what, path: cloudPath(project, cloud) + "/" + segment, name: name, parent: cloudNames(project, cloud),
 	}}
@@ -87,11 +88,11 @@ func cloudPath(project, cloud string) string {
 	return pathProjects + "/" + project + "/logical-clouds/" + cloud
 }
 
-func cloudNames(project, cloud string) []named {
-	return []named{{"project", project}, {"logical cloud", cloud}}
+func cloudNames(project, cloud string) []objectName {
+	return []objectName{{"project", project}, {"logical cloud", cloud}}
 }
 
-func checkNames(names ...named) error {
+func checkNames(names ...objectName) error {
 	for _, n := range names {
 		if err := CheckObject(n.what, n.name); err != nil {
 			return err
@@ -114,23 +115,23 @@ func (o Objects[T]) List(ctx context.Context) ([]T, error) {
 
 // Get returns an object.
 func (o Objects[T]) Get(ctx context.Context, name string) (T, error) {
-	return o.one(ctx, name, "", call{method: http.MethodGet, path: o.path + "/" + name})
+	return o.requestOne(ctx, name, "", call{method: http.MethodGet, path: o.path + "/" + name})
 }
 
 // Create creates an object and returns it as stored. All attempts carry the same idempotency key.
 func (o Objects[T]) Create(ctx context.Context, object T) (T, error) {
-	return o.one(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text()})
+	return o.requestOne(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text()})
 }
 
 // Put replaces an existing object and returns it as stored.
 func (o Editable[T]) Put(ctx context.Context, object T) (T, error) {
 	name := o.name(object)
-	return o.one(ctx, name, "change ", call{method: http.MethodPut, path: o.path + "/" + name, json: object})
+	return o.requestOne(ctx, name, "change ", call{method: http.MethodPut, path: o.path + "/" + name, json: object})
 }
 
 // Delete deletes an object.
 func (o Objects[T]) Delete(ctx context.Context, name string) error {
-	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
+	if err := checkNames(append(o.parent, objectName{o.what, name})...); err != nil {
 		return err
 	}
 	r, err := o.c.do(ctx, call{method: http.MethodDelete, path: o.path + "/" + name})
@@ -144,10 +145,10 @@ func (o Objects[T]) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// one sends a request about a single object, and checks that the object in the answer has the requested name.
-func (o Objects[T]) one(ctx context.Context, name, doing string, q call) (T, error) {
+// requestOne sends a request about a single object, and checks that the object in the answer has the requested name.
+func (o Objects[T]) requestOne(ctx context.Context, name, operation string, q call) (T, error) {
 	var none T
-	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
+	if err := checkNames(append(o.parent, objectName{o.what, name})...); err != nil {
 		return none, err
 	}
 	object, err := doAs[T](ctx, o.c, q)
@@ -155,7 +156,7 @@ func (o Objects[T]) one(ctx context.Context, name, doing string, q call) (T, err
 		err = fmt.Errorf("%w: it is for %.80q", ErrAnswer, o.name(object))
 	}
 	if err != nil {
-		return none, fmt.Errorf("%s%s %s: %w", doing, o.what, name, err)
+		return none, fmt.Errorf("%s%s %s: %w", operation, o.what, name, err)
 	}
 	return object, nil
 }

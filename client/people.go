@@ -11,8 +11,8 @@ import (
 
 const (
 	pathSuspensions = "/v1/suspensions"
-	// sweepTime is how long the server waits for the Kubernetes clusters.
-	sweepTime = 20 * time.Second
+	// suspensionWait is how long the server waits for the Kubernetes clusters.
+	suspensionWait = 20 * time.Second
 )
 
 // Suspensions returns the suspended people: first by address, then by subject.
@@ -27,7 +27,7 @@ func (c *Client) Suspensions(ctx context.Context) ([]wire.Suspension, error) {
 // Suspend bars a person from signing in, and deletes her service accounts. The result names the Kubernetes clusters in which that
 // is pending. Repeating the call checks them again.
 func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionResult, error) {
-	result, err := doAs[wire.SuspensionResult](ctx, c, call{method: http.MethodPost, path: pathSuspensions, json: p, wait: sweepTime})
+	result, err := doAs[wire.SuspensionResult](ctx, c, call{method: http.MethodPost, path: pathSuspensions, json: p, wait: suspensionWait})
 	if err != nil {
 		return result, fmt.Errorf("suspend the person: %w", err)
 	}

@@ -88,8 +88,8 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 // do sends a call whose path is relative to the pool's path. It prefixes errors with "<what> pool <name>", as in "delete
 // pool lido".
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
-	if !object.MatchString(p.name) {
-		return reply{}, refused{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
+	if !objectNamePattern.MatchString(p.name) {
+		return reply{}, refusedError{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
 	}
 	q.path = pathPools + "/" + p.name + q.path
 	r, err := p.c.do(ctx, q)

@@ -91,8 +91,8 @@ func IsType(err error, problemType string) bool {
 // result has the type about:blank (RFC 9457).
 func (c *Client) decodeProblem(r reply) *Problem {
 	var p Problem
-	if err := json.Unmarshal(r.body, &p); err != nil || !p.isOurs(r) {
-		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: c.pageText(r)}
+	if err := json.Unmarshal(r.body, &p); err != nil || !p.isFromKeysteward(r) {
+		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: c.quoteErrorPage(r)}
 	}
 	p.Status = r.status
 	if p.RequestID == "" {
@@ -101,13 +101,13 @@ func (c *Client) decodeProblem(r reply) *Problem {
 	return &p
 }
 
-// ourType matches the types of Keysteward's problems. Those of other programs are usually URLs.
-var ourType = regexp.MustCompile(`^[a-z0-9-]+$`)
+// keystewardProblemType matches the types of Keysteward's problems. Those of other programs are usually URLs.
+var keystewardProblemType = regexp.MustCompile(`^[a-z0-9-]+$`)
 
-// isOurs tells Keysteward's problem from a gateway's. A node names no cluster before it has joined
+// isFromKeysteward distinguishes Keysteward's problem from a gateway's. A node names no cluster before it has joined
 // one, but every problem has the status and the request's ID.
-func (p *Problem) isOurs(r reply) bool {
-	return ourType.MatchString(p.Type) && (r.cluster() != "" || (p.Status == r.status && p.RequestID != ""))
+func (p *Problem) isFromKeysteward(r reply) bool {
+	return keystewardProblemType.MatchString(p.Type) && (r.cluster() != "" || (p.Status == r.status && p.RequestID != ""))
 }
 
 // isFromGateway reports whether another program has answered a call with an error. Only Keysteward
@@ -117,14 +117,14 @@ func (q call) isFromGateway(err error) bool {
 	return IsType(err, typeBlank) && q.method != http.MethodHead
 }
 
-// outlasts reports whether a call goes on after a gateway's error, as it does after status 503.
+// retriesAfterGatewayError reports whether a call goes on after a gateway's error, as it does after status 503.
 // Other calls end at once, because a person waits who may have given a wrong address.
-func (q call) outlasts(err error) bool {
-	return (q.retryForever || q.patient) && q.isFromGateway(err)
+func (q call) retriesAfterGatewayError(err error) bool {
+	return (q.retryForever || q.retryGatewayErrors) && q.isFromGateway(err)
 }
 
-// pageText quotes the error page of another program, such as an ingress. Such a page can repeat the request's token.
-func (c *Client) pageText(r reply) string {
+// quoteErrorPage quotes the error page of another program, such as an ingress. Such a page can repeat the request's token.
+func (c *Client) quoteErrorPage(r reply) string {
 	token, _ := c.token()
 	text := outside.Secrets{string(token)}.Reason(r.body)
 	if text == "" {

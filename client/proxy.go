@@ -59,7 +59,7 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var proxied, direct dialResult
-	proxyDone := d.begin(ctx, via, address)
+	proxyDone := d.connectInBackground(ctx, via, address)
 	var directDone <-chan dialResult
 	headStart := time.NewTimer(proxyHeadStart)
 	defer headStart.Stop()
@@ -75,7 +75,7 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 			return conn, nil
 		}
 		if directDone == nil {
-			directDone = d.begin(ctx, nil, address)
+			directDone = d.connectInBackground(ctx, nil, address)
 		}
 	}
 	// Only a certificate says something about the server. Other errors of the proxy must not decide whether to retry.
@@ -85,8 +85,8 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 	return nil, fmt.Errorf("through the proxy %s: %s; directly: %w", via.Host, proxied.err.Error(), direct.err)
 }
 
-// begin connects in the background. It closes a connection that has not been received when the context ends.
-func (d proxyDialer) begin(ctx context.Context, via *url.URL, address string) <-chan dialResult {
+// connectInBackground connects in the background. It closes a connection that has not been received when the context ends.
+func (d proxyDialer) connectInBackground(ctx context.Context, via *url.URL, address string) <-chan dialResult {
 	done := make(chan dialResult)
 	go func() {
 		conn, err := d.connect(ctx, via, address)

@@ -43,14 +43,14 @@ func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (repl
 			r.leaderDown = len(visited) > 1 && isRefusedOrReset(err)
 			return r, err
 		}
-		if err := c.noteName(base, r.cluster()); err != nil {
+		if err := c.recordServerCluster(base, r.cluster()); err != nil {
 			c.config.Logger.WarnContext(ctx, "wrong server address", "error", err)
 		}
 		if r.status != http.StatusTemporaryRedirect {
 			r.from = base
 			return c.checkStatus(r, q)
 		}
-		base, err = c.follow(ctx, target, r)
+		base, err = c.redirectTarget(ctx, target, r)
 		if err != nil {
 			r.redirectFailed = true
 			return r, err
@@ -70,7 +70,7 @@ func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (repl
 // still hear from that leader, so it is probably just slow.
 func (c *Client) sendNotingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
 	q.skipSilent = q.skipSilent && !q.silent[origin(target)]
-	r, err := c.sendReported(ctx, target, q)
+	r, err := c.sendReportingSilence(ctx, target, q)
 	if q.silent != nil && (errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)) {
 		q.silent[origin(target)] = true
 	}
@@ -88,7 +88,7 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	succeeded := r.status >= 200 && r.status < 300
 	accepted := q.accepts != nil && q.accepts(r.status)
 	if succeeded || accepted {
-		return r, checkOurs(r, q)
+		return r, checkFromKeysteward(r, q)
 	}
 	p := c.decodeProblem(r)
 	if q.method == http.MethodHead {
@@ -97,9 +97,9 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	return r, p
 }
 
-// follow returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to
+// redirectTarget returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to
 // select one of the known members.
-func (c *Client) follow(ctx context.Context, from *url.URL, r reply) (*url.URL, error) {
+func (c *Client) redirectTarget(ctx context.Context, from *url.URL, r reply) (*url.URL, error) {
 	location, err := url.Parse(r.header.Get("Location"))
 	if err != nil || r.header.Get("Location") == "" {
 		return nil, fmt.Errorf("%w: %s sent no valid Location", ErrRedirect, origin(from))
@@ -111,20 +111,20 @@ func (c *Client) follow(ctx context.Context, from *url.URL, r reply) (*url.URL, 
 	if from.Scheme == schemeHTTPS && to.Scheme != schemeHTTPS {
 		return nil, fmt.Errorf("%w: %s redirects to %s, from https to http", ErrRedirect, origin(from), origin(to))
 	}
-	if member := c.member(origin(to)); member != nil {
+	if member := c.trustedServer(origin(to)); member != nil {
 		return member, nil
 	}
 	if err := c.fetchMembers(ctx, r.cluster()); err != nil {
 		return nil, fmt.Errorf("%s redirects to %s, which may not be a member: %w", origin(from), origin(to), err)
 	}
-	if member := c.member(origin(to)); member != nil {
+	if member := c.trustedServer(origin(to)); member != nil {
 		return member, nil
 	}
 	return nil, fmt.Errorf("%w: %s redirects to %s, which is not a member of the cluster", ErrRedirect, origin(from), origin(to))
 }
 
-// member returns the base URL of the trusted server with this origin, or nil if there is none.
-func (c *Client) member(wanted string) *url.URL {
+// trustedServer returns the base URL of the trusted server with this origin, or nil if there is none.
+func (c *Client) trustedServer(wanted string) *url.URL {
 	for _, candidate := range c.candidates() {
 		if origin(candidate) == wanted {
 			return candidate
@@ -139,7 +139,7 @@ func (c *Client) fetchMembers(ctx context.Context, id string) error {
 	var failures []error
 	for i, server := range c.servers {
 		q := call{method: http.MethodGet, path: pathCluster, skipSilent: i < len(c.servers)-1}
-		r, err := c.sendReported(ctx, requestURL(server, q), q)
+		r, err := c.sendReportingSilence(ctx, requestURL(server, q), q)
 		if err == nil && r.status != http.StatusOK {
 			err = fmt.Errorf("%s: %w", origin(server), c.decodeProblem(r))
 		}
@@ -186,7 +186,7 @@ func (c *Client) candidates() []*url.URL {
 	add := func(u *url.URL) {
 		switch {
 		case known[origin(u)]:
-		case c.isForeign(c.named[origin(u)]):
+		case c.isForeign(c.clusterByOrigin[origin(u)]):
 			foreignNodes = append(foreignNodes, u)
 		default:
 			list = append(list, u)

@@ -22,8 +22,8 @@ import (
 const (
 	// stateHeader is set if a node has answered from the cluster's state.
 	stateHeader = "X-Keysteward-Applied-Index"
-	// sharedFor is how long a refusal that all servers have shared is taken from the first one.
-	sharedFor = 5 * time.Second
+	// sharedRefusalLifetime is how long a refusal that all servers have shared is taken from the first one.
+	sharedRefusalLifetime = 5 * time.Second
 )
 
 // refusal is an answer that may be one server's own.
@@ -45,39 +45,39 @@ func (f refusal) class() refusalClass {
 
 func (r reply) cluster() string { return r.header.Get(wire.ClusterHeader) }
 
-// noteName records which cluster a server has named. It returns an error if that is new, and differs from another server's.
-func (c *Client) noteName(server *url.URL, cluster string) error {
+// recordServerCluster records which cluster a server has named. It returns an error if that is new, and differs from another server's.
+func (c *Client) recordServerCluster(server *url.URL, cluster string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.named[origin(server)] == cluster {
+	if c.clusterByOrigin[origin(server)] == cluster {
 		return nil
 	}
-	c.named[origin(server)] = cluster
-	return differentClusters(c.named)
+	c.clusterByOrigin[origin(server)] = cluster
+	return differentClustersError(c.clusterByOrigin)
 }
 
 // isForeign needs the mutex.
 func (c *Client) isForeign(cluster string) bool {
-	return cluster != "" && c.ownID != "" && cluster != c.ownID
+	return cluster != "" && c.ownClusterID != "" && cluster != c.ownClusterID
 }
 
-// weight orders refusals by how likely they are the cluster's.
-type weight int
+// refusalRank orders refusals by how likely they are the cluster's.
+type refusalRank int
 
 const (
-	ofForeignCluster weight = iota
+	ofForeignCluster refusalRank = iota
 	ofAnyToken
 	ofAnyCluster
 	ofOwnCluster
 )
 
-func (c *Client) weigh(f refusal) weight {
+func (c *Client) rankRefusal(f refusal) refusalRank {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch cluster := f.reply.cluster(); {
 	case c.isForeign(cluster), f.problem.Type == typeBlank:
 		return ofForeignCluster
-	case cluster != "" && cluster == c.ownID:
+	case cluster != "" && cluster == c.ownClusterID:
 		return ofOwnCluster
 	case f.problem.Status == http.StatusUnauthorized:
 		return ofAnyToken
@@ -85,18 +85,18 @@ func (c *Client) weigh(f refusal) weight {
 	return ofAnyCluster
 }
 
-// mayBeOwn reports whether the other servers should be asked before a refusal is returned. A change goes on only if this server has
+// mayBeServerSpecific reports whether the other servers should be asked before a refusal is returned. A change goes on only if this server has
 // certainly not made it, and never after the cluster has considered it: a foreign cluster might accept it.
-func (c *Client) mayBeOwn(q call, f refusal) bool {
+func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	status := f.problem.Status
 	isRead := q.method == http.MethodGet
 	unknownOrForbidden := status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusForbidden
-	switch w := c.weigh(f); {
-	case isTemporary(status), q.outlasts(f.problem):
+	switch w := c.rankRefusal(f); {
+	case isTemporary(status), q.retriesAfterGatewayError(f.problem):
 		return false
 	case w == ofForeignCluster:
 		return isRead || status < http.StatusInternalServerError
-	case c.wasShared(f.class()):
+	case c.isSharedRefusal(f.class()):
 		return false
 	case w == ofOwnCluster && f.reply.header.Get(stateHeader) != "":
 		return false
@@ -104,18 +104,18 @@ func (c *Client) mayBeOwn(q call, f refusal) bool {
 	return status == http.StatusUnauthorized || (isRead && unknownOrForbidden)
 }
 
-func (c *Client) wasShared(class refusalClass) bool {
+func (c *Client) isSharedRefusal(class refusalClass) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return class == c.shared && c.config.Clock.Now().Sub(c.sharedAt) < sharedFor
+	return class == c.sharedRefusal && c.config.Clock.Now().Sub(c.sharedRefusalAt) < sharedRefusalLifetime
 }
 
-// holdBack keeps a refusal for the end of the round if it may be the server's own, and reports whether it has done so.
-func (c *Client) holdBack(t *callState, server *url.URL, r reply, err error) bool {
+// deferRefusal keeps a refusal for the end of the round if it may be the server's own, and reports whether it has done so.
+func (c *Client) deferRefusal(t *callState, server *url.URL, r reply, err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
 	answered := r.status >= http.StatusMultipleChoices && r.status != http.StatusTemporaryRedirect
 	f := refusal{origin(server), r, p}
-	if !isProblem || !answered || !c.mayBeOwn(t.q, f) {
+	if !isProblem || !answered || !c.mayBeServerSpecific(t.call, f) {
 		return false
 	}
 	t.refusals = append(t.refusals, f)
@@ -126,9 +126,9 @@ func (c *Client) holdBack(t *callState, server *url.URL, r reply, err error) boo
 	return true
 }
 
-// standingRefusal returns the refusal with which the call ends after a round without a final answer. It ends with none while servers
+// finalRefusal returns the refusal with which the call ends after a round without a final answer. It ends with none while servers
 // that are more likely the cluster's may still answer.
-func (c *Client) standingRefusal(t *callState) (best refusal, stands bool) {
+func (c *Client) finalRefusal(t *callState) (best refusal, isFinal bool) {
 	if len(t.refusals) == 0 {
 		return best, false
 	}
@@ -136,50 +136,50 @@ func (c *Client) standingRefusal(t *callState) (best refusal, stands bool) {
 	same := true
 	for _, f := range t.refusals {
 		same = same && f.class() == best.class()
-		if c.weigh(f) > c.weigh(best) {
+		if c.rankRefusal(f) > c.rankRefusal(best) {
 			best = f
 		}
 	}
-	left := t.order(c.candidates())
-	w := c.weigh(best)
-	stands = c.isHopeless(t) || w == ofOwnCluster || (w != ofForeignCluster && !c.nameOtherCluster(left, best.reply.cluster()))
-	if stands && same && len(t.refusals) > 1 {
+	left := t.serversToAsk(c.candidates())
+	w := c.rankRefusal(best)
+	isFinal = c.allServersRefused(t) || w == ofOwnCluster || (w != ofForeignCluster && !c.anyInOtherCluster(left, best.reply.cluster()))
+	if isFinal && same && len(t.refusals) > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.shared = best.class()
-		c.sharedAt = c.config.Clock.Now()
+		c.sharedRefusal = best.class()
+		c.sharedRefusalAt = c.config.Clock.Now()
 	}
-	return best, stands
+	return best, isFinal
 }
 
-// isHopeless reports whether every configured server has refused the call for good. A member that the client has only learned may be
+// allServersRefused reports whether every configured server has refused the call permanently. A member that the client has only learned may be
 // out of its reach, as behind an ingress, so the call waits for such a member only while that answers.
-func (c *Client) isHopeless(t *callState) bool {
+func (c *Client) allServersRefused(t *callState) bool {
 	answers := func(server *url.URL) bool { return isAnswer(t.reasons[origin(server)]) }
-	return len(t.order(c.servers)) == 0 && !slices.ContainsFunc(t.order(c.candidates()), answers)
+	return len(t.serversToAsk(c.servers)) == 0 && !slices.ContainsFunc(t.serversToAsk(c.candidates()), answers)
 }
 
-func (c *Client) nameOtherCluster(servers []*url.URL, cluster string) bool {
+func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.ContainsFunc(servers, func(server *url.URL) bool {
-		named := c.named[origin(server)]
+		named := c.clusterByOrigin[origin(server)]
 		return named != "" && named != cluster
 	})
 }
 
-// noteServed makes the cluster that has served a request the client's own, if it has none, or if its own has refused the request.
-func (c *Client) noteServed(t *callState, r reply) {
+// recordServingCluster makes the cluster that has served a request the client's own, if it has none, or if its own has refused the request.
+func (c *Client) recordServingCluster(t *callState, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ownRefused := slices.ContainsFunc(t.refusals, func(f refusal) bool { return f.reply.cluster() == c.ownID })
-	if c.ownID == "" || ownRefused {
-		c.ownID = r.cluster()
+	ownRefused := slices.ContainsFunc(t.refusals, func(f refusal) bool { return f.reply.cluster() == c.ownClusterID })
+	if c.ownClusterID == "" || ownRefused {
+		c.ownClusterID = r.cluster()
 	}
 }
 
-// checkOurs rejects a success that no Keysteward node has sent, such as the start page of a web server.
-func checkOurs(r reply, q call) error {
+// checkFromKeysteward rejects a success that no Keysteward node has sent, such as the start page of a web server.
+func checkFromKeysteward(r reply, q call) error {
 	expectsJSON := q.accept == "" && q.stream == nil
 	if !expectsJSON || r.cluster() != "" || len(r.body) == 0 || json.Valid(r.body) {
 		return nil
@@ -203,17 +203,17 @@ func (c *Client) CompareServers(ctx context.Context) error {
 		q := call{method: http.MethodGet, path: "/livez"}
 		asking.Go(func() {
 			if r, err := c.send(ctx, requestURL(server, q), q); err == nil {
-				_ = c.noteName(server, r.cluster())
+				_ = c.recordServerCluster(server, r.cluster())
 			}
 		})
 	}
 	asking.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return differentClusters(c.named)
+	return differentClustersError(c.clusterByOrigin)
 }
 
-func differentClusters(named map[string]string) error {
+func differentClustersError(named map[string]string) error {
 	var list []string
 	clusters := map[string]bool{}
 	for _, server := range slices.Sorted(maps.Keys(named)) {

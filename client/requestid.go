@@ -30,8 +30,8 @@ func requestIDOf(ctx context.Context) string {
 	return id
 }
 
-// trace sets the headers for the request ID and the W3C Trace Context, if there is one.
-func trace(ctx context.Context, header http.Header) {
+// setTraceHeaders sets the headers for the request ID and the W3C Trace Context, if there is one.
+func setTraceHeaders(ctx context.Context, header http.Header) {
 	if id := requestIDOf(ctx); id != "" {
 		header.Set("X-Request-Id", id)
 	}

@@ -31,17 +31,17 @@ const (
 // The client then does not try that server again during the call.
 var ErrDialDenied = errors.New("permission denied")
 
-// fatal marks an error that ends a call: neither another server nor a retry helps.
-type fatal struct{ error }
+// fatalError marks an error that ends a call: neither another server nor a retry helps.
+type fatalError struct{ error }
 
-func (f fatal) Unwrap() error { return f.error }
+func (f fatalError) Unwrap() error { return f.error }
 
 // callState is the state of one call. A call runs in rounds, and each round tries the servers one after another.
 type callState struct {
-	q     call
+	call  call
 	since time.Time
-	// pauses has the backoff between rounds, before jitter is applied.
-	pauses sleep.Backoff
+	// backoff has the backoff between rounds, before jitter is applied.
+	backoff sleep.Backoff
 	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts, or 0 if none did.
 	retryAfter time.Duration
 	// skipped contains the origins that are not asked again during this call.
@@ -52,15 +52,15 @@ type callState struct {
 	uncertain bool
 	// leaderDown means that a redirect in this round led to a server that refused or reset the connection.
 	leaderDown bool
-	// quick counts how often the client has tried all servers again after only quickPause, instead of the usual backoff.
-	quick int
-	last  error
-	// beacon is the last answer that reported the servers' beacon node as unavailable.
-	beacon error
+	// quickRetries counts how often the client has tried all servers again after only quickPause, instead of the usual backoff.
+	quickRetries int
+	last         error
+	// beaconFailure is the last answer that reported the servers' beacon node as unavailable.
+	beaconFailure error
 	// failures are the errors of this round. Each one includes the origin of its server.
 	failures []error
-	// previous are the failures of the previous round. They are needed if the timeout ends a round before it has any failures.
-	previous []error
+	// previousFailures are the failures of the previous round. They are needed if the timeout ends a round before it has any failures.
+	previousFailures []error
 	// reasons has the last failure of each origin.
 	reasons map[string]error
 	// refusals has the answers that may be one server's own.
@@ -83,8 +83,8 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		ctx, cancel = c.limitWait(ctx)
 		defer cancel()
 	}
-	t := &callState{q: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
-	t.pauses = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
+	t := &callState{call: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
+	t.backoff = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
 	for {
 		earlier := t.earlierRefusals()
 		r, done, err := c.round(ctx, t)
@@ -92,8 +92,8 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		if done {
 			return r, t.asOutage(err)
 		}
-		if t.leaderDown && t.quick < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
-			t.quick++
+		if t.leaderDown && t.quickRetries < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
+			t.quickRetries++
 			continue
 		}
 		if report := c.failureReporter(q); report != nil {
@@ -106,11 +106,11 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 }
 
 // asOutage marks a gateway's error that ends a call as an outage, unless it is marked already.
-func (t *callState) asOutage(err error) error {
-	if !t.q.isFromGateway(err) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) {
+func (s *callState) asOutage(err error) error {
+	if !s.call.isFromGateway(err) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) {
 		return err
 	}
-	return t.withOutcome(fmt.Errorf("%w: %w", ErrUnavailable, err))
+	return s.withOutcome(fmt.Errorf("%w: %w", ErrUnavailable, err))
 }
 
 // doAs is [Client.do] for a call whose answer is a T.
@@ -124,8 +124,8 @@ func doAs[T any](ctx context.Context, c *Client, q call) (T, error) {
 }
 
 // earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the others would hide its cause.
-func (t *callState) earlierRefusals() (list []error) {
-	for _, f := range t.refusals {
+func (s *callState) earlierRefusals() (list []error) {
+	for _, f := range s.refusals {
 		list = append(list, fmt.Errorf("%s: %w", f.server, f.problem))
 	}
 	return list
@@ -133,24 +133,24 @@ func (t *callState) earlierRefusals() (list []error) {
 
 // failureReporter returns the function that receives the reasons for retries; it may be nil.
 func (c *Client) failureReporter(q call) func(error) {
-	if q.trouble != nil {
-		return q.trouble
+	if q.onRetry != nil {
+		return q.onRetry
 	}
 	return c.config.Trouble
 }
 
 // round tries each server once, until one gives a final answer. The result done is true if the call must end.
 func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
-	t.previous = t.failures
+	t.previousFailures = t.failures
 	t.retryAfter = 0
 	t.failures = nil
 	t.leaderDown = false
-	servers := t.order(c.candidates())
+	servers := t.serversToAsk(c.candidates())
 	for _, server := range servers {
 		if t.skipped[origin(server)] {
 			continue
 		}
-		q := t.q
+		q := t.call
 		q.skipSilent = len(servers) > 1 && !q.once && q.stream == nil
 		q.silent = t.silent
 		var connected atomic.Bool
@@ -159,31 +159,31 @@ func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, e
 		r, err := c.attempt(traced, server, q)
 		if err == nil {
 			c.setLeader(r.from)
-			c.noteServed(t, r)
+			c.recordServingCluster(t, r)
 			return r, true, nil
 		}
 		brief := c.config.Clock.Now().Sub(began) < c.silentAfter
 		if brief && endedByTimeout(ctx, err) && t.keepReason(origin(server), connected.Load()) {
 			c.setLeader(nil)
-			return r, true, t.timeout(ctx.Err())
+			return r, true, t.timeoutError(ctx.Err())
 		}
-		heldBack := c.holdBack(t, server, r, err)
+		heldBack := c.deferRefusal(t, server, r, err)
 		if t.record(origin(server), r, err) && !heldBack {
 			return r, true, t.last
 		}
-		if t.uncertain && t.q.once {
+		if t.uncertain && t.call.once {
 			return r, true, t.withOutcome(t.last)
 		}
 		c.setLeader(nil)
 		if ctx.Err() != nil {
-			return r, true, t.timeout(ctx.Err())
+			return r, true, t.timeoutError(ctx.Err())
 		}
-		c.config.Logger.DebugContext(ctx, "try again", "method", t.q.method, "path", t.q.path, "reason", err.Error())
+		c.config.Logger.DebugContext(ctx, "try again", "method", t.call.method, "path", t.call.path, "reason", err.Error())
 	}
-	if f, stands := c.standingRefusal(t); stands {
+	if f, isFinal := c.finalRefusal(t); isFinal {
 		return f.reply, true, f.problem
 	}
-	if !c.isHopeless(t) {
+	if !c.allServersRefused(t) {
 		return r, false, nil
 	}
 	lastGiven := origin(c.servers[len(c.servers)-1])
@@ -198,32 +198,32 @@ func endedByTimeout(ctx context.Context, err error) bool {
 // keepReason preserves a useful error when the caller's deadline ends an attempt that has only just started. That timeout says
 // nothing about the server, so the call reports the server's previous failure instead. keepReason returns false if there is no
 // previous failure, or if that failure no longer applies.
-func (t *callState) keepReason(server string, connected bool) bool {
-	reason := t.reasons[server]
+func (s *callState) keepReason(server string, connected bool) bool {
+	reason := s.reasons[server]
 	if reason == nil {
 		return false
 	}
 	if connected {
 		// The server is reachable now, so keep the previous failure only if it was an error response and not a network error.
-		// Never keep it for a request that must not be repeated (q.once), because the latest attempt may have taken effect.
-		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
+		// Never keep it for a request that must not be repeated (call.once), because the latest attempt may have taken effect.
+		if _, answered := errors.AsType[*Problem](reason); !answered || s.call.once {
 			return false
 		}
-		t.uncertain = t.uncertain || t.q.method != http.MethodGet
+		s.uncertain = s.uncertain || s.call.method != http.MethodGet
 	}
-	t.last = reason
-	t.failures = slices.Concat(t.failures, t.previous)
+	s.last = reason
+	s.failures = slices.Concat(s.failures, s.previousFailures)
 	return true
 }
 
-// order returns the servers to ask in a round. Servers that did not answer in time come last. Servers that would fail every
+// serversToAsk returns the servers to ask in a round. Servers that did not answer in time come last. Servers that would fail every
 // time are omitted.
-func (t *callState) order(servers []*url.URL) []*url.URL {
+func (s *callState) serversToAsk(servers []*url.URL) []*url.URL {
 	var first, last []*url.URL
 	for _, server := range servers {
 		switch {
-		case t.skipped[origin(server)]:
-		case t.silent[origin(server)]:
+		case s.skipped[origin(server)]:
+		case s.silent[origin(server)]:
 			last = append(last, server)
 		default:
 			first = append(first, server)
@@ -233,71 +233,71 @@ func (t *callState) order(servers []*url.URL) []*url.URL {
 }
 
 // record records a failed attempt and reports whether its error is final.
-func (t *callState) record(server string, r reply, err error) (final bool) {
-	t.last = err
-	t.leaderDown = t.leaderDown || r.leaderDown
-	if t.reasons == nil {
-		t.reasons = map[string]error{}
+func (s *callState) record(server string, r reply, err error) (final bool) {
+	s.last = err
+	s.leaderDown = s.leaderDown || r.leaderDown
+	if s.reasons == nil {
+		s.reasons = map[string]error{}
 	}
-	t.reasons[server] = err
+	s.reasons[server] = err
 	if _, ok := errors.AsType[*Problem](err); ok {
 		err = fmt.Errorf("%s: %w", server, err)
 	}
-	t.failures = append(t.failures, err)
-	if f, ok := errors.AsType[fatal](err); ok {
-		t.last = f.error
+	s.failures = append(s.failures, err)
+	if f, ok := errors.AsType[fatalError](err); ok {
+		s.last = f.error
 		return true
 	}
 	if p, ok := errors.AsType[*Problem](err); ok {
-		if mayHaveActed(p) && t.q.method != http.MethodGet && t.q.method != http.MethodHead {
-			t.uncertain = true
+		if mayHaveActed(p) && s.call.method != http.MethodGet && s.call.method != http.MethodHead {
+			s.uncertain = true
 		}
-		if !isTemporary(p.Status) && !t.q.outlasts(p) {
+		if !isTemporary(p.Status) && !s.call.retriesAfterGatewayError(p) {
 			return true
 		}
 		if p.Type == TypeBeaconUnavailable {
-			t.beacon = p
+			s.beaconFailure = p
 		}
-		if wait := retryAfter(r.header); wait > 0 && (t.retryAfter == 0 || wait < t.retryAfter) {
-			t.retryAfter = wait
+		if wait := retryAfter(r.header); wait > 0 && (s.retryAfter == 0 || wait < s.retryAfter) {
+			s.retryAfter = wait
 		}
-	} else if t.q.method != http.MethodGet && !neverSent(err) {
-		t.uncertain = true
+	} else if s.call.method != http.MethodGet && !neverSent(err) {
+		s.uncertain = true
 	}
-	if failsAlways(err) {
-		t.skipped[server] = true
+	if isPermanentFailure(err) {
+		s.skipped[server] = true
 	}
 	return false
 }
 
 // backoff pauses before the next round. Its error ends the call.
 func (c *Client) backoff(ctx context.Context, t *callState) error {
-	pause := max(t.retryAfter, sleep.Jitter(t.pauses.Next()))
+	pause := max(t.retryAfter, sleep.Jitter(t.backoff.Next()))
 	limit := c.config.RetryFor
-	if !t.q.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
-		return t.timeout(nil)
+	if !t.call.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
+		return t.timeoutError(nil)
 	}
-	if deadline, ok := c.retryDeadline(ctx, t); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.q.retryForever {
-		return t.timeout(context.DeadlineExceeded)
+	if deadline, ok := c.retryDeadline(ctx, t); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.call.retryForever {
+		return t.timeoutError(context.DeadlineExceeded)
 	}
 	if err := c.config.Clock.Sleep(ctx, pause); err != nil {
-		return t.timeout(err)
+		return t.timeoutError(err)
 	}
 	return nil
 }
 
-// timeout returns the error of a call that timed out or was canceled. The argument cause is the context's error, or nil if
+// timeoutError returns the error of a call that timed out or was canceled. The argument cause is the context's error, or nil if
 // RetryFor has passed.
-func (t *callState) timeout(cause error) error {
+func (s *callState) timeoutError(cause error) error {
 	what := ErrUnavailable
-	why := t.failureToReport()
-	if t.beacon != nil {
+	why := s.failureToReport()
+	if s.beaconFailure != nil {
 		what = unavailableError("no beacon node of the servers could answer")
-		why = t.beacon
+		why = s.beaconFailure
 	}
 	// A no-leader answer is the most useful reason, because the other failures may just be failed attempts to reach the
 	// former leader.
-	for _, failure := range t.failures {
+	for _, failure := range s.failures {
 		if IsType(failure, TypeNoLeader) {
 			what = unavailableError("no leader")
 			why = failure
@@ -306,21 +306,21 @@ func (t *callState) timeout(cause error) error {
 	}
 	switch {
 	case errors.Is(cause, context.Canceled):
-		return t.withOutcome(cause)
+		return s.withOutcome(cause)
 	case cause != nil:
-		return t.withOutcome(fmt.Errorf("%w in time: %w: %w", what, why, cause))
+		return s.withOutcome(fmt.Errorf("%w in time: %w: %w", what, why, cause))
 	default:
-		return t.withOutcome(fmt.Errorf("%w: %w", what, why))
+		return s.withOutcome(fmt.Errorf("%w: %w", what, why))
 	}
 }
 
 // failureToReport chooses among the failures of a call. A server that answered says more than one that the client cannot
 // reach, and behind a tunnel or a load balancer that is true of all members that the client has learned.
-func (t *callState) failureToReport() error {
-	if i := slices.IndexFunc(t.failures, isAnswer); i >= 0 && !isAnswer(t.last) {
-		return t.failures[i]
+func (s *callState) failureToReport() error {
+	if i := slices.IndexFunc(s.failures, isAnswer); i >= 0 && !isAnswer(s.last) {
+		return s.failures[i]
 	}
-	return t.last
+	return s.last
 }
 
 // isAnswer reports whether a failure shows that the client has reached the server.
@@ -337,11 +337,11 @@ func (e unavailableError) Error() string { return string(e) }
 // Is implements the interface of [errors.Is].
 func (unavailableError) Is(target error) bool { return target == ErrUnavailable }
 
-func (t *callState) withOutcome(err error) error {
+func (s *callState) withOutcome(err error) error {
 	switch {
-	case !t.uncertain:
+	case !s.uncertain:
 		return err
-	case t.q.once:
+	case s.call.once:
 		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	default:
 		return fmt.Errorf("%w; repeating the request is safe: %w", ErrOutcomeUnknown, err)
@@ -370,13 +370,13 @@ func neverSent(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return true
 	}
-	failedBeforeProcessing := failsAlways(err) && !errors.Is(err, ErrAnswer)
+	failedBeforeProcessing := isPermanentFailure(err) && !errors.Is(err, ErrAnswer)
 	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || failedBeforeProcessing
 }
 
-// failsAlways reports whether a server will fail every time: because of its certificate, its
+// isPermanentFailure reports whether a server will fail every time: because of its certificate, its
 // protocol, a missing permission to connect, or a redirect to an untrusted server.
-func failsAlways(err error) bool {
+func isPermanentFailure(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
 	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.2.
@@ -400,7 +400,7 @@ func (c *Client) limitWait(ctx context.Context) (context.Context, context.Cancel
 // retryDeadline returns when a call must stop trying. The context of a transfer lacks Config.WaitTimeout, which would end it
 // while it advances.
 func (c *Client) retryDeadline(ctx context.Context, t *callState) (_ time.Time, limited bool) {
-	if t.q.stream != nil && c.config.WaitTimeout > 0 {
+	if t.call.stream != nil && c.config.WaitTimeout > 0 {
 		return t.since.Add(c.config.WaitTimeout), true
 	}
 	return ctx.Deadline()

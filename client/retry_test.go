@@ -208,9 +208,9 @@ func TestLostAnswers(t *testing.T) {
 	})
 	t.Run("a release that was done is done", func(t *testing.T) {
 		t.Parallel()
-		for _, rests := range []bool{false, true} {
+		for _, quarantines := range []bool{false, true} {
 			cluster := clienttest.Start(t, 1)
-			cluster.RestOnRelease = rests
+			cluster.RestOnRelease = quarantines
 			c, _ := connect(t, cluster)
 			a, _, err := c.Allocate(t.Context(), ask("a", 1), 0)
 			require.NoError(t, err)
@@ -467,6 +467,6 @@ func TestWaitTimeoutLimitsWaitingOnly(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		_, err = c.do(ctx, call{method: http.MethodGet, retryForever: true})
-		require.ErrorIs(t, stillPending(ctx, &wire.PendingAllocation{}, err), syscall.ECONNREFUSED, "a wait ends with its real cause")
+		require.ErrorIs(t, asPendingError(ctx, &wire.PendingAllocation{}, err), syscall.ECONNREFUSED, "a wait ends with its real cause")
 	})
 }

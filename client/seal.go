@@ -118,7 +118,7 @@ func (c *Client) urlOf(n wire.Node) *url.URL {
 	if err != nil {
 		return nil
 	}
-	return c.member(origin(at))
+	return c.trustedServer(origin(at))
 }
 
 // askMember sends a request to one member and follows no redirect.

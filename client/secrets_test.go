@@ -266,11 +266,11 @@ func TestTimeoutWhilePending(t *testing.T) {
 func TestAllocateKeysRetriesUntilContextEnds(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 2)
-	founded := false
+	bootstrapped := false
 	led := false
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch {
-		case !founded:
+		case !bootstrapped:
 			writeJSON(w, wire.Cluster{})
 		case !led && r.Method == http.MethodPost:
 			clienttest.Problem(w, http.StatusServiceUnavailable, TypeOutcomeUnknown, "the leader was lost")
@@ -281,16 +281,16 @@ func TestAllocateKeysRetriesUntilContextEnds(t *testing.T) {
 	}
 	c, clock := connect(t, cluster, func(config *Config) { config.RetryFor = time.Millisecond })
 	clock.before = func(n int) {
-		founded = n >= 5
+		bootstrapped = n >= 5
 		led = n >= 50
 	}
-	trouble := 0
+	retries := 0
 	set, err := c.AllocateKeys(t.Context(), options("a", 1), func(p Progress) {
 		require.Error(t, p.Trouble)
-		trouble++
+		retries++
 	})
 	require.NoError(t, err)
 	require.Len(t, set.Keys, 1)
-	require.Equal(t, 50, trouble)
+	require.Equal(t, 50, retries)
 	require.LessOrEqual(t, slices.Max(clock.pauses()), 5*time.Second)
 }

@@ -41,10 +41,10 @@ type call struct {
 	limit int64
 	// retryForever makes the call retry until the context ends, regardless of Config.RetryFor.
 	retryForever bool
-	// patient makes a call with a time limit retry after any error of a gateway.
-	patient bool
-	// trouble receives the reasons why this call is delayed. If trouble is nil, Config.Trouble receives them.
-	trouble func(error)
+	// retryGatewayErrors makes a call with a time limit retry after any error of a gateway.
+	retryGatewayErrors bool
+	// onRetry receives the reasons why this call is delayed. If it is nil, Config.Trouble receives them.
+	onRetry func(error)
 	// accepts reports whether a status other than 2xx counts as success. It may be nil.
 	accepts func(status int) bool
 	// contentType is the media type of the body, and accept is the media type of the answer. Both default to JSON.
@@ -62,6 +62,7 @@ type call struct {
 	silent map[string]bool
 }
 
+// reply is a server's HTTP response, with what happened on the way to it.
 type reply struct {
 	status int
 	header http.Header
@@ -113,15 +114,15 @@ func (c *Client) send(ctx context.Context, target *url.URL, q call) (reply, erro
 func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Request, error) {
 	token, err := c.token()
 	if err != nil {
-		return nil, fatal{err}
+		return nil, fatalError{err}
 	}
 	request, err := http.NewRequestWithContext(ctx, q.method, target.String(), bytes.NewReader(q.body))
 	if err != nil {
-		return nil, fatal{fmt.Errorf("make request: %w", err)}
+		return nil, fatalError{fmt.Errorf("make request: %w", err)}
 	}
 	request.Header.Set("Accept", cmp.Or(q.accept, mediaJSON)+", application/problem+json")
 	request.Header.Set("User-Agent", c.config.UserAgent)
-	trace(ctx, request.Header)
+	setTraceHeaders(ctx, request.Header)
 	if q.body != nil {
 		request.Header.Set("Content-Type", cmp.Or(q.contentType, mediaJSON))
 	}

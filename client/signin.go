@@ -87,7 +87,7 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 		}
 	}
 	code := wire.SignInCode{Code: query.Get("code"), Verifier: string(s.verifier)}
-	q := call{method: http.MethodPost, path: commandLinePath, json: code, patient: true}
+	q := call{method: http.MethodPost, path: commandLinePath, json: code, retryGatewayErrors: true}
 	session, err := doAs[wire.SessionToken](ctx, s.client, q)
 	if err != nil {
 		return "", fmt.Errorf("finish the sign-in: %w", err)

@@ -21,10 +21,10 @@ var ErrSilent = errors.New("no answer yet")
 // errNoConnection means that a request timed out before it had a connection, so the server certainly did not receive it.
 var errNoConnection = errors.New("no connection in time")
 
-// sendReported sends a request and detects a slow server. If no answer begins within silentAfter plus q.wait, it reports
-// ErrSilent once to the call's trouble callback. If q.skipSilent is set, it also cancels the request at that point. The
-// callback is never called after sendReported has returned.
-func (c *Client) sendReported(ctx context.Context, target *url.URL, q call) (reply, error) {
+// sendReportingSilence sends a request and detects a slow server. If no answer begins within silentAfter plus q.wait, it reports
+// ErrSilent once to the call's onRetry callback. If q.skipSilent is set, it also cancels the request at that point. The
+// callback is never called after sendReportingSilence has returned.
+func (c *Client) sendReportingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {
 		return c.send(ctx, target, q)

@@ -19,13 +19,13 @@ var (
 	ErrRefused = errors.New("rejected")
 )
 
-// refused makes an error match ErrRefused without changing its text.
-type refused struct{ error }
+// refusedError makes an error match ErrRefused without changing its text.
+type refusedError struct{ error }
 
-func (r refused) Unwrap() error { return r.error }
+func (r refusedError) Unwrap() error { return r.error }
 
 // Is implements the interface of [errors.Is].
-func (r refused) Is(target error) bool { return target == ErrRefused }
+func (r refusedError) Is(target error) bool { return target == ErrRefused }
 
 // markRefused makes an error match ErrRefused if it is a definite rejection. If asked is true, an earlier attempt may have
 // succeeded, so the error is returned unchanged.
@@ -34,7 +34,7 @@ func markRefused(err error, asked bool) error {
 	ours := answered && p.Type != typeBlank
 	definite := ours && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
 	if !asked && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
-		return refused{err}
+		return refusedError{err}
 	}
 	return err
 }
@@ -60,12 +60,12 @@ func (c *Client) checkStillHeld(
 	if status.Allocation.PodUID == "" && p.PodUID == asked.PodUID && int64(p.Keys) >= asked.Keys {
 		return retired, nil
 	}
-	its := map[string]bool{}
+	podKeys := map[string]bool{}
 	for _, key := range status.Allocation.Keys {
-		its[key] = true
+		podKeys[key] = true
 	}
 	for _, key := range has {
-		if its[key.String()] {
+		if podKeys[key.String()] {
 			continue
 		}
 		isRetired, err := c.addIfRetired(ctx, &retired, key, retryOptions)
@@ -88,8 +88,8 @@ type Retired struct {
 	Revoked []validator.PublicKey
 }
 
-// endedBy contains the retirement reasons that put a key into Retired.Ended.
-var endedBy = map[string]bool{"exited": true, "slashed": true, "withdrawn": true}
+// endingReasons contains the retirement reasons that put a key into Retired.Ended.
+var endingReasons = map[string]bool{"exited": true, "slashed": true, "withdrawn": true}
 
 func (r Retired) includes(key validator.PublicKey) bool {
 	for _, list := range [][]validator.PublicKey{r.Ended, r.Revoked} {
@@ -105,7 +105,7 @@ func (r Retired) includes(key validator.PublicKey) bool {
 // addIfRetired asks the cluster whether a key is retired. If it is, addIfRetired adds the key to r and returns true.
 func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call) (bool, error) {
 	key, err := doAs[wire.Key](ctx, c, call{
-		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, trouble: retryOptions.trouble,
+		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, onRetry: retryOptions.onRetry,
 	})
 	switch {
 	case IsType(err, TypeNotFound):
@@ -116,7 +116,7 @@ func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.
 		return false, fmt.Errorf("%w: requested key %s, got %q", ErrAnswer, pubkey, key.Pubkey)
 	case key.State != wire.KeyStateRetired:
 		return false, nil
-	case endedBy[key.RetiredReason]:
+	case endingReasons[key.RetiredReason]:
 		r.Ended = append(r.Ended, pubkey)
 	default:
 		r.Revoked = append(r.Revoked, pubkey)

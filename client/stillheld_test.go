@@ -73,7 +73,7 @@ func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 
 func TestRetiredKeysOfCaller(t *testing.T) {
 	t.Parallel()
-	for reason, isOver := range map[string]bool{
+	for reason, hasEnded := range map[string]bool{
 		"exited": true, "slashed": true, "withdrawn": true, "operator": false, "foreign": false, "": false,
 	} {
 		t.Run(reason, func(t *testing.T) {
@@ -88,31 +88,31 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 			set, err := ask()
 			require.NoError(t, err)
 			require.Equal(t, Retired{}, set.Retired)
-			gone := set.Keys[0].PublicKey
+			retiredKey := set.Keys[0].PublicKey
 			kept := set.Keys[1].PublicKey
-			cluster.Retire(gone.String(), "operator", "")
+			cluster.Retire(retiredKey.String(), "operator", "")
 			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-				if r.URL.Path != "/v1/keys/"+gone.String() {
+				if r.URL.Path != "/v1/keys/"+retiredKey.String() {
 					return false
 				}
-				clienttest.Answer(w, wire.Key{Pubkey: gone.String(), State: wire.KeyStateRetired, RetiredReason: reason})
+				clienttest.Answer(w, wire.Key{Pubkey: retiredKey.String(), State: wire.KeyStateRetired, RetiredReason: reason})
 				return true
 			}
-			want := Retired{Revoked: []validator.PublicKey{gone}}
-			if isOver {
-				want = Retired{Ended: []validator.PublicKey{gone}}
+			want := Retired{Revoked: []validator.PublicKey{retiredKey}}
+			if hasEnded {
+				want = Retired{Ended: []validator.PublicKey{retiredKey}}
 			}
-			set, err = ask(gone, kept)
+			set, err = ask(retiredKey, kept)
 			require.NoError(t, err)
 			require.Equal(t, want, set.Retired)
 			require.Len(t, set.Keys, 2)
-			require.NotContains(t, set.Allocation.Keys, gone.String())
-			_, err = ask(gone, kept, cluster.Key(9).PublicKey())
+			require.NotContains(t, set.Allocation.Keys, retiredKey.String())
+			_, err = ask(retiredKey, kept, cluster.Key(9).PublicKey())
 			require.ErrorIs(t, err, ErrKeysLost, "the cluster does not have this key")
 			other, err := c.AllocateKeys(t.Context(), AllocateOptions{Namespace: "default", Pod: "b", PodUID: "v", Keys: 1, KEM: wire.KEMX25519},
 				nil)
 			require.NoError(t, err)
-			_, err = ask(gone, kept, other.Keys[0].PublicKey)
+			_, err = ask(retiredKey, kept, other.Keys[0].PublicKey)
 			require.ErrorIs(t, err, ErrKeysLost, "another pod holds this key")
 		})
 	}
@@ -121,11 +121,11 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 func TestKeysRetiredWhileTheCallerWaits(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	gone := cluster.Key(0).PublicKey()
+	retiredKey := cluster.Key(0).PublicKey()
 	posts := atomic.Int32{}
 	cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPost && posts.Add(1) == 2 { // the keys were compared before it
-			cluster.Retire(gone.String(), "exited", "")
+			cluster.Retire(retiredKey.String(), "exited", "")
 		}
 		return false
 	}
@@ -133,11 +133,11 @@ func TestKeysRetiredWhileTheCallerWaits(t *testing.T) {
 	options := AllocateOptions{Namespace: "default", Pod: "a", PodUID: "u", Keys: 2, KEM: wire.KEMX25519}
 	set, err := c.AllocateKeys(t.Context(), options, nil)
 	require.NoError(t, err)
-	require.Equal(t, gone, set.Keys[0].PublicKey)
-	options.Has = []validator.PublicKey{gone, set.Keys[1].PublicKey}
+	require.Equal(t, retiredKey, set.Keys[0].PublicKey)
+	options.Has = []validator.PublicKey{retiredKey, set.Keys[1].PublicKey}
 	set, err = c.AllocateKeys(t.Context(), options, nil)
 	require.NoError(t, err)
-	require.Equal(t, []validator.PublicKey{gone}, set.Retired.Ended)
+	require.Equal(t, []validator.PublicKey{retiredKey}, set.Retired.Ended)
 }
 
 func TestErrRefused(t *testing.T) {

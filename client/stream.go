@@ -12,7 +12,7 @@ import (
 // stream transfers content that is too large for memory. Each attempt starts over.
 type stream struct {
 	// readAnswer consumes a response with status 2xx. If it returns an error, the request is retried. To prevent the retry,
-	// wrap the error in a [fatal].
+	// wrap the error in a [fatalError].
 	readAnswer func(header http.Header, body io.Reader) error
 	// openBody opens the request body.
 	openBody func() (content io.ReadCloser, size int64, err error)
@@ -29,7 +29,7 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 		wait = c.withinWait(limit+wait) - c.withinWait(limit)
 		limit = c.withinWait(limit)
 	}
-	w := &watch{limit: limit, wait: wait, timer: time.AfterFunc(limit, func() { cancel(errNoAnswer) })}
+	w := &stallTimer{limit: limit, wait: wait, timer: time.AfterFunc(limit, func() { cancel(errNoAnswer) })}
 	defer w.timer.Stop()
 	request, err := c.request(watched, target, q)
 	if err != nil {
@@ -38,10 +38,10 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 	if q.stream.openBody != nil {
 		content, size, err := q.stream.openBody()
 		if err != nil {
-			return reply{}, fatal{err}
+			return reply{}, fatalError{err}
 		}
 		defer func() { _ = content.Close() }()
-		request.Body = io.NopCloser(&watchedReader{content, w})
+		request.Body = io.NopCloser(&stallDetectingReader{content, w})
 		request.ContentLength = size
 		request.GetBody = nil
 		request.Header.Set("Content-Type", q.contentType)
@@ -54,7 +54,7 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 	}
 	defer func() { _ = response.Body.Close() }()
 	r := reply{status: response.StatusCode, header: response.Header}
-	body := &watchedReader{response.Body, w}
+	body := &stallDetectingReader{response.Body, w}
 	if q.stream.readAnswer != nil && r.status >= 200 && r.status < 300 {
 		if err := q.stream.readAnswer(r.header, body); err != nil {
 			return r, streamError(ctx, watched, target, err)
@@ -69,7 +69,7 @@ func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply
 }
 
 func streamError(caller, watched context.Context, target *url.URL, err error) error {
-	if f, ok := errors.AsType[fatal](err); ok {
+	if f, ok := errors.AsType[fatalError](err); ok {
 		return f
 	}
 	if caller.Err() == nil && errors.Is(context.Cause(watched), errNoAnswer) {
@@ -78,25 +78,25 @@ func streamError(caller, watched context.Context, target *url.URL, err error) er
 	return withServer(target, err)
 }
 
-// watch cancels a request whose transfer stalls for longer than limit. Once the whole body is sent, the timeout is limit +
+// stallTimer cancels a request whose transfer stalls for longer than limit. Once the whole body is sent, the timeout is limit +
 // wait, so that the server has time to process the body.
-type watch struct {
+type stallTimer struct {
 	limit, wait time.Duration
 	timer       *time.Timer
 }
 
-type watchedReader struct {
-	in    io.Reader
-	watch *watch
+type stallDetectingReader struct {
+	in         io.Reader
+	stallTimer *stallTimer
 }
 
 // Read implements io.Reader.
-func (r *watchedReader) Read(p []byte) (int, error) {
+func (r *stallDetectingReader) Read(p []byte) (int, error) {
 	n, err := r.in.Read(p)
 	if errors.Is(err, io.EOF) {
-		r.watch.timer.Reset(r.watch.limit + r.watch.wait)
+		r.stallTimer.timer.Reset(r.stallTimer.limit + r.stallTimer.wait)
 	} else {
-		r.watch.timer.Reset(r.watch.limit)
+		r.stallTimer.timer.Reset(r.stallTimer.limit)
 	}
 	return n, err
 }

@@ -121,17 +121,17 @@ func TestRestoreOutlastsRequestTimeout(t *testing.T) {
 	t.Parallel()
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		stuck := atomic.Bool{}
-		over := make(chan struct{})
+		finished := make(chan struct{})
 		c := streams(t, func(w http.ResponseWriter, r *http.Request) {
 			if stuck.Load() {
-				<-over // a handler that does not read is not notified
+				<-finished // a handler that does not read is not notified
 				return
 			}
 			_, _ = io.Copy(io.Discard, r.Body)
 			pace(r, 700*time.Millisecond)
 			_, _ = w.Write([]byte(`{"number":4}`))
 		})
-		defer close(over)
+		defer close(finished)
 		content := bytes.Repeat([]byte("x"), 8<<20) // more than buffers hold
 		open := func() (io.ReadCloser, int64, error) {
 			return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil

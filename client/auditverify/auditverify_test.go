@@ -103,8 +103,8 @@ func TestLogChangesDuringVerification(t *testing.T) {
 func TestManipulationIsDetected(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		change func(l *clienttest.AuditLog)
-		says   string
+		change    func(l *clienttest.AuditLog)
+		wantError string
 	}{
 		"a field":         {func(l *clienttest.AuditLog) { l.Records[3].Detail = "" }, "broken at record 4: its hash"},
 		"a hash":          {func(l *clienttest.AuditLog) { l.Records[3].Hash = l.Records[2].Hash }, "broken at record 4: its hash"},
@@ -122,7 +122,7 @@ func TestManipulationIsDetected(t *testing.T) {
 			noted := l.Head()
 			test.change(l)
 			_, err := check(t, l, []audit.Head{noted})
-			require.ErrorContains(t, err, test.says)
+			require.ErrorContains(t, err, test.wantError)
 			var broken *audit.BrokenError
 			require.True(t, errors.As(err, &broken) || errors.Is(err, ErrDifferent) || errors.Is(err, client.ErrAnswer))
 		})
@@ -185,8 +185,8 @@ func TestManipulatedFiles(t *testing.T) {
 	first := clienttest.NewAuditLog(12)
 	first.Records[4].Detail = "nothing" // the first of a file that begins there, which no hash before it covers
 	for name, test := range map[string]struct {
-		file []byte
-		says string
+		file      []byte
+		wantError string
 	}{
 		"a byte":      {bytes.Replace(text, []byte(`"r-7"`), []byte(`"r-8"`), 1), "broken at record 7"},
 		"a line":      {slices.Concat(lines(text, 1, 4), lines(text, 6, 12)), "broken at record 5"},
@@ -204,7 +204,7 @@ func TestManipulatedFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := check(t, l, nil, test.file)
-			require.ErrorContains(t, err, test.says)
+			require.ErrorContains(t, err, test.wantError)
 		})
 	}
 }

@@ -18,13 +18,14 @@ type Source interface {
 	AuditPage(ctx context.Context, f client.AuditFilter, from int64) (wire.AuditPage, error)
 }
 
-type walk struct {
+// clusterVerifier verifies the cluster's audit log page by page, and compares it with the files.
+type clusterVerifier struct {
 	*Report
 	chain *audit.Chain
-	// firsts holds the first record of each run (a sequence of records without a gap) in the audit files, by sequence number.
-	firsts  map[uint64]audit.Record
-	lasts   []audit.Head
-	fileEnd uint64
+	// runStarts holds the first record of each run (a sequence of records without a gap) in the audit files, by sequence number.
+	runStarts map[uint64]audit.Record
+	runEnds   []audit.Head
+	fileEnd   uint64
 	// next is the cluster's record that directly follows the last record in the audit files.
 	next audit.Record
 }
@@ -36,11 +37,11 @@ type walk struct {
 // The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a failed request. If all records
 // were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
-	w := &walk{Report: &Report{}, firsts: make(map[uint64]audit.Record), fileEnd: s.end()}
-	s.fill(w.Report)
+	w := &clusterVerifier{Report: &Report{}, runStarts: make(map[uint64]audit.Record), fileEnd: s.end()}
+	s.fillReport(w.Report)
 	for _, run := range s.runs {
-		w.firsts[run.first.Seq] = run.first
-		w.lasts = append(w.lasts, run.last)
+		w.runStarts[run.first.Seq] = run.first
+		w.runEnds = append(w.runEnds, run.last)
 	}
 	report, err := w.verify(ctx, source, s, b)
 	heads := w.unmatched(err)
@@ -53,121 +54,121 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 // unmatched identifies the records that made the verification fail with err, because the cluster's audit log lacks them or has
 // a different hash for them. The log is expected to contain the records whose hashes the user saved, and the last record of
 // each gapless sequence in the audit files.
-func (w *walk) unmatched(err error) []audit.Head {
+func (v *clusterVerifier) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
-		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
+		return slices.DeleteFunc(v.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
 	}
 	if errors.Is(err, ErrDifferent) {
-		return w.chain.Unseen()
+		return v.chain.Unseen()
 	}
 	return nil
 }
 
-func (w *walk) verify(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
+func (v *clusterVerifier) verify(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	for from, more := int64(0), true; more; {
 		page, err := source.AuditPage(ctx, client.AuditFilter{}, from)
 		if err != nil {
 			return nil, fmt.Errorf("read audit records: %w", err)
 		}
-		if err := w.page(page, s.unseen); err != nil {
+		if err := v.verifyPage(page, s.unseen); err != nil {
 			return nil, err
 		}
 		from = page.NextFrom
 		more = page.NextFrom != 0
 	}
-	s.beginning(w.Report, w.Anchor.Seq+1)
-	return w.Report, errors.Join(w.conclude(s), s.lag(w.Report, w.next, b), w.incomplete(b))
+	s.reportMissingStart(v.Report, v.Anchor.Seq+1)
+	return v.Report, errors.Join(v.checkMissingRecords(s), s.checkLag(v.Report, v.next, b), v.checkGaps(b))
 }
 
-// page verifies one page. The page must continue the previous one, unless the cluster has deleted records in the meantime.
-func (w *walk) page(page wire.AuditPage, noted []audit.Head) error {
+// verifyPage verifies one page. The page must continue the previous one, unless the cluster has deleted records in the meantime.
+func (v *clusterVerifier) verifyPage(page wire.AuditPage, noted []audit.Head) error {
 	anchor, err := client.AuditHead(page.Anchor)
 	if err != nil {
 		return err
 	}
-	if w.chain == nil {
-		w.chain = audit.NewChain(anchor)
-		w.Anchor = anchor
-		w.chain.Expect(noted...)
-		w.chain.Expect(w.lasts...)
+	if v.chain == nil {
+		v.chain = audit.NewChain(anchor)
+		v.Anchor = anchor
+		v.chain.Expect(noted...)
+		v.chain.Expect(v.runEnds...)
 		if anchor.Seq > 0 && len(anchor.Hash) == 0 {
-			w.Notes = append(w.Notes, fmt.Sprintf("record %d cannot be verified: the hash before it is unknown", anchor.Seq+1))
+			v.Notes = append(v.Notes, fmt.Sprintf("record %d cannot be verified: the hash before it is unknown", anchor.Seq+1))
 		}
 	}
-	if anchor.Seq > w.chain.Head().Seq || w.Records == 0 {
-		if w.Records > 0 {
-			w.Notes = append(w.Notes, fmt.Sprintf("the cluster deleted records %d to %d during the verification", w.chain.Head().Seq+1, anchor.Seq))
+	if anchor.Seq > v.chain.Head().Seq || v.Records == 0 {
+		if v.Records > 0 {
+			v.Notes = append(v.Notes, fmt.Sprintf("the cluster deleted records %d to %d during the verification", v.chain.Head().Seq+1, anchor.Seq))
 		}
-		if err := w.chain.Skip(anchor); err != nil {
+		if err := v.chain.Skip(anchor); err != nil {
 			return err
 		}
 	}
 	for _, each := range page.Records {
-		if err := w.record(each); err != nil {
+		if err := v.verifyRecord(each); err != nil {
 			return err
 		}
 	}
 	if page.NextFrom == 0 {
-		return w.end(page)
+		return v.verifyHead(page)
 	}
 	return nil
 }
 
-func (w *walk) record(each wire.AuditRecord) error {
+func (v *clusterVerifier) verifyRecord(each wire.AuditRecord) error {
 	r, err := client.AuditRecord(each)
 	if err != nil {
 		return err
 	}
-	if err := w.chain.Next(r); err != nil {
+	if err := v.chain.Next(r); err != nil {
 		return err
 	}
-	if first, shipped := w.firsts[r.Seq]; shipped && !reflect.DeepEqual(first, r) {
+	if first, shipped := v.runStarts[r.Seq]; shipped && !reflect.DeepEqual(first, r) {
 		return fmt.Errorf("%w: record %d differs between cluster and file", ErrDifferent, r.Seq)
 	}
-	if r.Seq == w.fileEnd+1 {
-		w.next = r
+	if r.Seq == v.fileEnd+1 {
+		v.next = r
 	}
 	if restored, ok := restoreOf(r); ok {
-		w.Notes = append(w.Notes, restored.String())
+		v.Notes = append(v.Notes, restored.String())
 	}
-	w.Records++
+	v.Records++
 	return nil
 }
 
-// end compares the last record with the cluster's head.
-func (w *walk) end(page wire.AuditPage) error {
+// verifyHead compares the last record with the cluster's head.
+func (v *clusterVerifier) verifyHead(page wire.AuditPage) error {
 	head, err := client.AuditHead(page.Head)
 	if err != nil {
 		return err
 	}
-	w.Head = w.chain.Head()
-	if head.String() != w.Head.String() {
-		return &audit.BrokenError{Seq: w.Head.Seq, Why: fmt.Sprintf("the cluster's head is %s", head)}
+	v.Head = v.chain.Head()
+	if head.String() != v.Head.String() {
+		return &audit.BrokenError{Seq: v.Head.Seq, Why: fmt.Sprintf("the cluster's head is %s", head)}
 	}
 	return nil
 }
 
-// conclude reports the records that were expected in the cluster's audit log but not found there. Each one results in an
+// checkMissingRecords reports the records that were expected in the cluster's audit log but not found there. Each one results in an
 // error or a note.
-func (w *walk) conclude(s *Shipped) error {
+func (v *clusterVerifier) checkMissingRecords(s *Shipped) error {
 	var errs []error
-	for _, h := range w.chain.Unseen() {
+	for _, h := range v.chain.Unseen() {
 		switch {
-		case h.Seq > w.Head.Seq:
+		case h.Seq > v.Head.Seq:
 			errs = append(errs, fmt.Errorf("%w: record %d existed, but the newest one is %d: the log was truncated",
-				ErrDifferent, h.Seq, w.Head.Seq))
-		case contains(s.unseen, h):
+				ErrDifferent, h.Seq, v.Head.Seq))
+		case containsHead(s.unseen, h):
 			errs = append(errs, fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it",
 				ErrDifferent, h.Seq))
 		default:
-			w.Notes = append(w.Notes, fmt.Sprintf("the cluster no longer keeps the files' records up to %d: only their own chain was verified",
+			v.Notes = append(v.Notes, fmt.Sprintf("the cluster no longer keeps the files' records up to %d: only their own chain was verified",
 				h.Seq))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func contains(list []audit.Head, h audit.Head) bool {
+func containsHead(list []audit.Head, h audit.Head) bool {
 	for _, each := range list {
 		if each.String() == h.String() {
 			return true

@@ -14,9 +14,9 @@ import (
 // ErrIncomplete is wrapped if records are missing from the files, but the records that are present are unchanged.
 var ErrIncomplete = errors.New("the audit files are incomplete")
 
-// fresh is the grace period for a new record to appear in the audit files. Nodes write a record within a second. The rest of
+// shippingGracePeriod is the grace period for a new record to appear in the audit files. Nodes write a record within a second. The rest of
 // the period allows for clock skew.
-const fresh = 5 * time.Second
+const shippingGracePeriod = 5 * time.Second
 
 // Bounds say which records may be missing from the audit files.
 type Bounds struct {
@@ -42,18 +42,18 @@ func Newest(ctx context.Context, source Source) (audit.Head, error) {
 	return client.AuditHead(page.Head)
 }
 
-func (s *Shipped) given() bool { return s.files > 0 }
+func (s *Shipped) hasFiles() bool { return s.files > 0 }
 
-// beginning adds a gap to the report if records are missing at the start of the audit files. The argument oldest is the
+// reportMissingStart adds a gap to the report if records are missing at the start of the audit files. The argument oldest is the
 // sequence number of the first record that the files should contain.
-func (h *history) beginning(r *Report, oldest uint64) {
+func (h *history) reportMissingStart(r *Report, oldest uint64) {
 	if h.start > oldest {
 		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)
 	}
 }
 
-// incomplete returns an error for gaps that are not allowed.
-func (r *Report) incomplete(b Bounds) error {
+// checkGaps returns an error for gaps that are not allowed.
+func (r *Report) checkGaps(b Bounds) error {
 	if len(r.Gaps) == 0 || b.AllowGaps {
 		return nil
 	}
@@ -65,18 +65,18 @@ func (r *Report) incomplete(b Bounds) error {
 	return err
 }
 
-// lag returns an error if the files end too early. The argument next is the cluster's first record after the end of the
+// checkLag returns an error if the files end too early. The argument next is the cluster's first record after the end of the
 // files, or the zero record if there is none.
-func (s *Shipped) lag(r *Report, next audit.Record, b Bounds) error {
+func (s *Shipped) checkLag(r *Report, next audit.Record, b Bounds) error {
 	end := s.end()
-	if !s.given() || end >= b.Newest.Seq {
+	if !s.hasFiles() || end >= b.Newest.Seq {
 		return nil
 	}
 	switch behind := b.Newest.Seq - end; {
 	case behind <= b.MaxLag:
 		r.Notes = append(r.Notes, fmt.Sprintf("the newest %d records, up to %d, are missing in the files, as allowed", behind, b.Newest.Seq))
-	case next.Seq == end+1 && b.Asked.Sub(time.UnixMilli(next.WallMs)).Abs() <= fresh:
-		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s", end+1, b.Newest.Seq, fresh))
+	case next.Seq == end+1 && b.Asked.Sub(time.UnixMilli(next.WallMs)).Abs() <= shippingGracePeriod:
+		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s", end+1, b.Newest.Seq, shippingGracePeriod))
 	default:
 		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: the file was truncated, or its node is stopped",
 			ErrIncomplete, end, b.Newest.Seq)

@@ -17,14 +17,14 @@ func TestTruncatedFiles(t *testing.T) {
 	l := clienttest.NewAuditLog(23)
 	text := l.Lines()
 	l.Drop(3)
-	said := gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Records[5].Hash, Reason: "x"})
+	declaredGap := gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Records[5].Hash, Reason: "x"})
 	const late = "the file ends at record 15, the cluster's newest is 23: the file was truncated, or its node is stopped"
 	for name, test := range map[string]struct {
-		files  [][]byte
-		bounds Bounds
-		says   string // the error, none if empty
-		gap    uint64 // the last record of the first gap
-		notes  int
+		files     [][]byte
+		bounds    Bounds
+		wantError string // the error, none if empty
+		gap       uint64 // the last record of the first gap
+		notes     int
 	}{
 		"whole":                  {[][]byte{text}, Bounds{}, "", 0, 0},
 		"rotated":                {[][]byte{lines(text, 1, 9), lines(text, 10, 23)}, Bounds{}, "", 0, 0},
@@ -39,8 +39,8 @@ func TestTruncatedFiles(t *testing.T) {
 		"beginning":              {[][]byte{lines(text, 10, 23)}, Bounds{}, "records 4 to 9 are missing", 9, 0},
 		"beginning is allowed":   {[][]byte{lines(text, 10, 23)}, Bounds{AllowGaps: true}, "", 9, 0},
 		"beginning, lag":         {[][]byte{lines(text, 10, 23)}, Bounds{MaxLag: 23}, "records 4 to 9 are missing", 9, 0},
-		"beginning is said":      {[][]byte{slices.Concat(said, lines(text, 10, 23))}, Bounds{}, "records 1 to 9 are missing: x", 9, 0},
-		"said and allowed":       {[][]byte{slices.Concat(said, lines(text, 10, 23))}, Bounds{AllowGaps: true}, "", 9, 0},
+		"beginning is said":      {[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))}, Bounds{}, "records 1 to 9 are missing: x", 9, 0},
+		"said and allowed":       {[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))}, Bounds{AllowGaps: true}, "", 9, 0},
 		"said wrongly": {
 			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Head().Hash}), lines(text, 10, 23))},
 			Bounds{AllowGaps: true},
@@ -74,17 +74,17 @@ func TestTruncatedFiles(t *testing.T) {
 				require.NoError(t, err)
 				r, err = Cluster(t.Context(), src, s, test.bounds)
 			}
-			if test.says == "" {
+			if test.wantError == "" {
 				require.NoError(t, err)
 			} else {
-				require.ErrorContains(t, err, test.says)
+				require.ErrorContains(t, err, test.wantError)
 			}
 			if r == nil { // nothing could be compared
 				return
 			}
 			require.Len(t, r.Notes, test.notes, "%v", r.Notes)
 			require.Equal(t, test.gap > 0, len(r.Gaps) > 0)
-			if test.says != "" {
+			if test.wantError != "" {
 				require.ErrorIs(t, err, ErrIncomplete)
 			}
 			if test.gap > 0 {
@@ -104,10 +104,10 @@ func TestRecentRecordsMayBeMissing(t *testing.T) {
 		ok    bool
 	}{
 		"made now":              {lacking, true},
-		"5 s old":               {lacking.Add(fresh), true},
-		"older":                 {lacking.Add(fresh + time.Millisecond), false},
-		"the leader is ahead":   {lacking.Add(-fresh), true},
-		"ahead by far":          {lacking.Add(-fresh - time.Millisecond), false},
+		"5 s old":               {lacking.Add(shippingGracePeriod), true},
+		"older":                 {lacking.Add(shippingGracePeriod + time.Millisecond), false},
+		"the leader is ahead":   {lacking.Add(-shippingGracePeriod), true},
+		"ahead by far":          {lacking.Add(-shippingGracePeriod - time.Millisecond), false},
 		"no time":               {time.Time{}, false},
 		"asked in another year": {lacking.AddDate(1, 0, 0), false},
 	} {
@@ -149,10 +149,10 @@ func TestTruncatedFilesWithoutCluster(t *testing.T) {
 	text := l.Lines()
 	noted := []audit.Head{headOf(l.Records[17])}
 	for name, test := range map[string]struct {
-		files [][]byte
-		noted []audit.Head
-		allow bool
-		says  string
+		files     [][]byte
+		noted     []audit.Head
+		allow     bool
+		wantError string
 	}{
 		"whole": {[][]byte{text}, noted, false, ""},
 		"end":   {[][]byte{lines(text, 1, 15)}, nil, false, ""}, // and a note
@@ -178,8 +178,8 @@ func TestTruncatedFilesWithoutCluster(t *testing.T) {
 			if err == nil {
 				r, err = s.Report(Bounds{AllowGaps: test.allow})
 			}
-			if test.says != "" {
-				require.ErrorContains(t, err, test.says)
+			if test.wantError != "" {
+				require.ErrorContains(t, err, test.wantError)
 				return
 			}
 			require.NoError(t, err)

@@ -41,16 +41,17 @@ type Shipped struct {
 	unseen []audit.Head
 }
 
-type reader struct {
+// fileReader verifies audit files line by line, and collects their content in a [Shipped].
+type fileReader struct {
 	*Shipped
 	// name is the name of the file that is being read.
 	name  string
 	chain *audit.Chain
 	// begun is true once a record of the current history has been read.
 	begun bool
-	// fresh is true if the next record begins a new run, which is a sequence of records without a gap.
-	fresh bool
-	noted []audit.Head
+	// beginsRun is true if the next record begins a new run, which is a sequence of records without a gap.
+	beginsRun bool
+	noted     []audit.Head
 }
 
 // ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted lists sequence numbers and
@@ -63,14 +64,14 @@ type reader struct {
 //
 // The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or a read error.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
-	r := &reader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), fresh: true, noted: slices.Clone(noted)}
+	r := &fileReader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), beginsRun: true, noted: slices.Clone(noted)}
 	for _, f := range files {
-		if err := r.file(f); err != nil {
+		if err := r.readFile(f); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
 	r.unseen = r.noted
-	if r.given() && r.records == 0 {
+	if r.hasFiles() && r.records == 0 {
 		return nil, fmt.Errorf("%w: no records", ErrIncomplete)
 	}
 	if err := r.checkReplaced(); err != nil {
@@ -84,7 +85,7 @@ func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 	return r.Shipped, nil
 }
 
-func (r *reader) file(f File) error {
+func (r *fileReader) readFile(f File) error {
 	r.name = f.Name
 	begin := true
 	for line, err := range audit.ReadLines(f.text()) {
@@ -93,14 +94,14 @@ func (r *reader) file(f File) error {
 			if begin {
 				return fmt.Errorf("%w: no complete line: %w", ErrIncomplete, err)
 			}
-			r.note("%s: %v; the line is ignored", f.Name, err)
+			r.readNote("%s: %v; the line is ignored", f.Name, err)
 			return nil
 		case err != nil:
 			return err
 		case line.Gap != nil:
-			err = r.gap(*line.Gap, begin)
+			err = r.readGap(*line.Gap, begin)
 		default:
-			err = r.record(*line.Record, begin)
+			err = r.readRecord(*line.Record, begin)
 		}
 		if err != nil {
 			return err
@@ -113,86 +114,86 @@ func (r *reader) file(f File) error {
 	return nil
 }
 
-func (r *reader) note(format string, args ...any) {
+func (r *fileReader) readNote(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// gap handles a line that declares missing records, and continues the hash chain after them.
-func (r *reader) gap(g audit.Gap, begin bool) error {
+// readGap handles a line that declares missing records, and continues the hash chain after them.
+func (r *fileReader) readGap(g audit.Gap, begin bool) error {
 	if r.begun && g.First > g.Last {
-		r.replace(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
+		r.replaceHistory(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
 	}
 	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!begin || g.First < want) {
 		broken := &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
 		if !begin || g.First != 1 {
 			return broken
 		}
-		r.replace(broken, false)
+		r.replaceHistory(broken, false)
 	}
 	if g.First <= g.Last {
 		r.gaps = append(r.gaps, g)
 	}
-	r.starts(g.First)
-	r.begin(audit.Head{Seq: g.Last, Hash: g.Anchor})
+	r.setStartOnce(g.First)
+	r.beginRun(audit.Head{Seq: g.Last, Hash: g.Anchor})
 	return nil
 }
 
-func (r *reader) record(rec audit.Record, begin bool) error {
+func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 	want := r.chain.Head().Seq + 1
 	switch {
-	case !r.begun && r.fresh && rec.Seq > 1 && r.chain.Head().Seq == 0:
+	case !r.begun && r.beginsRun && rec.Seq > 1 && r.chain.Head().Seq == 0:
 		// The files begin after the cluster's first record.
-		r.begin(audit.Head{Seq: rec.Seq - 1})
+		r.beginRun(audit.Head{Seq: rec.Seq - 1})
 	case begin && r.begun && rec.Seq == 1:
 		// The sequence numbers start over because a new node wrote this file, so begin a new history.
-		r.replace(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
+		r.replaceHistory(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
 	case begin && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
-		r.begin(audit.Head{Seq: rec.Seq - 1})
+		r.beginRun(audit.Head{Seq: rec.Seq - 1})
 	}
 	if err := r.chain.Next(rec); err != nil {
 		return err
 	}
-	r.starts(rec.Seq)
-	r.add(rec, r.fresh)
+	r.setStartOnce(rec.Seq)
+	r.add(rec, r.beginsRun)
 	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool { return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash) })
 	r.begun = true
-	r.fresh = false
+	r.beginsRun = false
 	r.records++
 	return nil
 }
 
-// replace sets the current history aside and begins a new one. It is called when the sequence numbers start over.
-func (r *reader) replace(unexplained error, announced bool) {
-	r.note("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
+// replaceHistory sets the current history aside and begins a new one. It is called when the sequence numbers start over.
+func (r *fileReader) replaceHistory(unexplained error, announced bool) {
+	r.readNote("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
 	r.history = history{}
 	r.begun = false
-	r.begin(audit.Head{})
+	r.beginRun(audit.Head{})
 }
 
-// starts sets the first sequence number of the history, unless it is already set.
-func (r *reader) starts(seq uint64) {
+// setStartOnce sets the first sequence number of the history, unless it is already set.
+func (r *fileReader) setStartOnce(seq uint64) {
 	if r.start == 0 {
 		r.start = seq
 	}
 }
 
-// begin starts a new run of consecutive records, whose hash chain continues from anchor.
-func (r *reader) begin(anchor audit.Head) {
+// beginRun starts a new run of consecutive records, whose hash chain continues from anchor.
+func (r *fileReader) beginRun(anchor audit.Head) {
 	r.chain = audit.NewChain(anchor)
-	r.fresh = true
+	r.beginsRun = true
 }
 
 // Report returns the result of verifying the files without a cluster. The report is valid even if the error is not nil.
 // Errors wrap [ErrDifferent] or [ErrIncomplete].
 func (s *Shipped) Report(b Bounds) (*Report, error) {
 	r := &Report{Records: -1}
-	s.fill(r)
+	s.fillReport(r)
 	if len(s.replaced) > 0 {
-		s.replaced[0].beginning(r, 1)
+		s.replaced[0].reportMissingStart(r, 1)
 	} else {
-		s.beginning(r, 1)
+		s.reportMissingStart(r, 1)
 	}
 	for _, restored := range s.restores {
 		r.Notes = append(r.Notes, restored.String())
@@ -210,10 +211,10 @@ func (s *Shipped) Report(b Bounds) (*Report, error) {
 		}
 		errs = append(errs, fmt.Errorf("%w: no file contains the saved record %d", ErrIncomplete, h.Seq))
 	}
-	return r, errors.Join(append(errs, r.incomplete(b))...)
+	return r, errors.Join(append(errs, r.checkGaps(b))...)
 }
 
-func (s *Shipped) fill(r *Report) {
+func (s *Shipped) fillReport(r *Report) {
 	if len(s.runs) > 0 {
 		r.FileLast = s.end()
 		r.FileFirst = s.runs[0].first.Seq

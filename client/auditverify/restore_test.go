@@ -86,9 +86,9 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 	old := clienttest.NewAuditLog(12)
 	now := restoredLog(1, "c", old.Head())
 	for name, test := range map[string]struct {
-		files [][]byte
-		saved []audit.Head
-		says  string
+		files     [][]byte
+		saved     []audit.Head
+		wantError string
 	}{
 		"discarded records rewritten": {[][]byte{fileOf(t, rewritten(old, 8), now)}, nil, "the files have another record 12"},
 		"no further restore":          {[][]byte{fileOf(t, old, rewritten(now, 7), now)}, nil, "after record 9: history replaced"},
@@ -104,7 +104,7 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := check(t, now, test.saved, test.files...)
-			require.ErrorContains(t, err, test.says)
+			require.ErrorContains(t, err, test.wantError)
 		})
 	}
 	_, err := check(t, now, []audit.Head{headOf(rewritten(old, 1).Records[3])})

@@ -158,10 +158,10 @@ func TestAllocateChecksFirst(t *testing.T) {
 	belowFile := filepath.Join(writeFile(t, ""), "keys")
 	fresh := filepath.Join(t.TempDir(), "fresh")
 	tests := []struct {
-		name string
-		args []string
-		code int
-		says string
+		name     string
+		args     []string
+		code     int
+		wantText string
 	}{
 		{"no pod", []string{"allocate"}, ExitUsage, "--pod is required"},
 		{"no keys", []string{"allocate", "--pod", "a"}, ExitUsage, "--keys is required"},
@@ -183,7 +183,7 @@ func TestAllocateChecksFirst(t *testing.T) {
 	for _, test := range tests {
 		got := sh.run(t, test.args...)
 		require.Equal(t, test.code, got.code, "%s: %s", test.name, got.err)
-		require.Contains(t, got.err, test.says, test.name)
+		require.Contains(t, got.err, test.wantText, test.name)
 	}
 	require.Empty(t, cluster.Requests(), "nothing was sent")
 	require.NoDirExists(t, fresh)
@@ -429,9 +429,9 @@ func TestChosenPasswordIsNeverFast(t *testing.T) {
 	for _, test := range []struct {
 		args            []string
 		variable, value string
-		says            string
+		wantText        string
 	}{
-		{args: allocate("--kdf", "fast", "--password-file", password), says: "remove --password-file"},
+		{args: allocate("--kdf", "fast", "--password-file", password), wantText: "remove --password-file"},
 		{allocate("--kdf", "fast"), "KEYSTEWARD_PASSWORD_FILE", password, "remove KEYSTEWARD_PASSWORD_FILE"},
 		{allocate("--password-file", password), "KEYSTEWARD_KDF", "fast", "remove --password-file"},
 		{export, "KEYSTEWARD_KDF", "fast", "only for the keystores of pods"},
@@ -442,7 +442,7 @@ func TestChosenPasswordIsNeverFast(t *testing.T) {
 		}
 		got := sh.run(t, test.args...)
 		require.Equal(t, ExitUsage, got.code, got.err)
-		require.Contains(t, got.err, test.says)
+		require.Contains(t, got.err, test.wantText)
 		require.NoDirExists(t, dir)
 	}
 }

@@ -47,10 +47,10 @@ func TestKeysCheck(t *testing.T) {
 	t.Parallel()
 	first := foreignKey(t, 1).PublicKey().String()
 	tests := map[string]struct {
-		change func(folder)
-		args   []string
-		code   int
-		says   string
+		change   func(folder)
+		args     []string
+		code     int
+		wantText string
 	}{
 		"all open":          {nil, nil, ExitOK, "2 keystores in "},
 		"as many as wanted": {nil, []string{"--keys", "2"}, ExitOK, first},
@@ -69,7 +69,7 @@ func TestKeysCheck(t *testing.T) {
 			}
 			got := shell{}.run(t, append([]string{"keys", "check", f.path}, test.args...)...)
 			require.Equal(t, test.code, got.code, got.err)
-			require.Contains(t, got.out+got.err, test.says)
+			require.Contains(t, got.out+got.err, test.wantText)
 			require.NotContains(t, got.out+got.err, "correct horse")
 		})
 	}
@@ -88,7 +88,7 @@ func TestKeysCheckRepeats(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		a := &kit.App{LookupEnv: func(string) (string, bool) { return "", false }, Terminal: func(io.Writer) bool { return false }}
-		root := root(a)
+		root := newRootCommand(a)
 		var errs strings.Builder
 		root.SetArgs([]string{"keys", "check", f.path, "--every", "1ms"})
 		root.SetOut(&onText{text: "can be opened", call: func() { then(stop) }})
@@ -97,23 +97,23 @@ func TestKeysCheckRepeats(t *testing.T) {
 	}
 	t.Run("until it is interrupted", func(t *testing.T) {
 		t.Parallel()
-		code, said := watch(t, validatorFolder(t), func(stop context.CancelFunc) { stop() })
-		require.Equal(t, ExitOK, code, said)
+		code, output := watch(t, validatorFolder(t), func(stop context.CancelFunc) { stop() })
+		require.Equal(t, ExitOK, code, output)
 	})
 	t.Run("until a key is gone", func(t *testing.T) {
 		t.Parallel()
 		f := validatorFolder(t)
-		code, said := watch(t, f, func(context.CancelFunc) {
+		code, output := watch(t, f, func(context.CancelFunc) {
 			require.NoError(t, os.Remove(filepath.Join(f.path, foreignKey(t, 1).PublicKey().String()+".json")))
 		})
 		require.Equal(t, ExitFailure, code)
-		require.Contains(t, said, "changed: 2 keys before")
+		require.Contains(t, output, "changed: 2 keys before")
 	})
 	t.Run("until a password is wrong", func(t *testing.T) {
 		t.Parallel()
 		f := validatorFolder(t)
-		code, said := watch(t, f, func(context.CancelFunc) { f.put(foreignKey(t, 1).PublicKey().String()+".txt", []byte("x")) })
+		code, output := watch(t, f, func(context.CancelFunc) { f.put(foreignKey(t, 1).PublicKey().String()+".txt", []byte("x")) })
 		require.Equal(t, ExitFailure, code)
-		require.Contains(t, said, foreignKey(t, 1).PublicKey().String())
+		require.Contains(t, output, foreignKey(t, 1).PublicKey().String())
 	})
 }

@@ -190,8 +190,8 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 	base := allocateArgs(dir, "a", "1", "teku", "--pod-uid", "u", "--password-file", password)
 	require.Zero(t, sh.run(t, base...).code)
 	tests := []struct {
-		args []string
-		says string
+		args     []string
+		wantText string
 	}{
 		{nil, ""},
 		{[]string{"--kdf", "pbkdf2"}, ""},
@@ -203,11 +203,11 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 		got := sh.run(t, append(base[:len(base):len(base)], test.args...)...)
 		require.Zero(t, got.code, got.err)
 		require.Contains(t, got.out, "is up to date")
-		if test.says == "" {
+		if test.wantText == "" {
 			require.Empty(t, got.err)
 			continue
 		}
-		require.Regexp(t, `^existing keystores in \S+ `+test.says+`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`,
+		require.Regexp(t, `^existing keystores in \S+ `+test.wantText+`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`,
 			got.err)
 	}
 }

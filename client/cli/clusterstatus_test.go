@@ -21,11 +21,11 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 	unknown := wire.Node{Lag: -1}
 	silent := wire.Node{Lag: -1, Silent: true, AgeMs: 90_000}
 	for name, test := range map[string]struct {
-		leader string
-		nodes  [3]wire.Node
-		readyz [3]string // empty: no answer
-		code   int
-		says   []string
+		leader   string
+		nodes    [3]wire.Node
+		readyz   [3]string // empty: no answer
+		code     int
+		wantText []string
 	}{
 		"healthy": {
 			"n0",
@@ -95,7 +95,7 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			}
 			got := at(cluster).run(t, "cluster", "status")
 			require.Equal(t, test.code, got.code, got.err)
-			for _, want := range test.says {
+			for _, want := range test.wantText {
 				require.Regexp(t, want, got.out)
 			}
 			got = at(cluster).run(t, "cluster", "status", "-o", "json")

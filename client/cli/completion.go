@@ -74,18 +74,18 @@ func addCompletion(a *kit.App, parent *cobra.Command) {
 			if values := flag.Annotations[kit.FixedValues]; values != nil {
 				_ = cmd.RegisterFlagCompletionFunc(flag.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 			} else if subject := flagSubjects[flag.Name]; subject != "" && cmd.Flags().Lookup("server") != nil {
-				_ = cmd.RegisterFlagCompletionFunc(flag.Name, completing(a, subject))
+				_ = cmd.RegisterFlagCompletionFunc(flag.Name, completionFor(a, subject))
 			}
 		})
 		if cmd.ValidArgsFunction == nil {
-			cmd.ValidArgsFunction = completingPaths(completingArguments(a))
+			cmd.ValidArgsFunction = withPathCompletion(argumentCompletion(a))
 		}
 		addCompletion(a, cmd)
 	}
 }
 
-// completingPaths lets next also complete the last name of a path, such as shop/w.
-func completingPaths(next cobra.CompletionFunc) cobra.CompletionFunc {
+// withPathCompletion lets next also complete the last name of a path, such as shop/w.
+func withPathCompletion(next cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		depth := pathDepth(cmd)
 		if depth == 0 {
@@ -105,7 +105,7 @@ func completingPaths(next cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
-func completingArguments(a *kit.App) cobra.CompletionFunc {
+func argumentCompletion(a *kit.App) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		subjects, repeats := argumentSubjects(cmd)
 		at := len(args)
@@ -119,7 +119,7 @@ func completingArguments(a *kit.App) cobra.CompletionFunc {
 		case pathWord.MatchString(subjects[at]):
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		found, directive := completing(a, subjects[at])(cmd, args, typed)
+		found, directive := completionFor(a, subjects[at])(cmd, args, typed)
 		return slices.DeleteFunc(found, func(line string) bool {
 			name, _, _ := strings.Cut(line, "\t")
 			return slices.Contains(args[at:], name)
@@ -141,9 +141,9 @@ func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 	return subjects, repeats
 }
 
-// completing returns the completion function for one kind of object. If the lookup fails, shells that support hints show
+// completionFor returns the completion function for one kind of object. If the lookup fails, shells that support hints show
 // the error.
-func completing(a *kit.App, subject string) cobra.CompletionFunc {
+func completionFor(a *kit.App, subject string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) (lines []string, _ cobra.ShellCompDirective) {
 		found, err := candidatesFor(a, cmd, subject, args, typed)
 		if err != nil {

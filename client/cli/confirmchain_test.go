@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-func TestConfirmChainChangesNothingWithoutTheOperatorsWord(t *testing.T) {
+func TestConfirmChainChangesNothingWithoutOperatorConfirmation(t *testing.T) {
 	t.Parallel()
 	const command = "keys history confirm-chain"
 	cluster := clienttest.Start(t, 1)
@@ -86,10 +86,10 @@ func TestConfirmChainNamesAHigherJustifiedEpochBeforeItAsks(t *testing.T) {
 		require.Contains(t, got.err, warning)
 	}
 	require.Zero(t, confirmations.Load())
-	for _, says := range []string{"lowered from epoch 20 to 6", "nothing to lower"} {
+	for _, wantText := range []string{"lowered from epoch 20 to 6", "nothing to lower"} {
 		got := sh.run(t, strings.Fields(command+" --keystores --yes")...)
 		require.Zero(t, got.code, got.err)
-		require.Contains(t, got.out, says)
+		require.Contains(t, got.out, wantText)
 		require.EqualValues(t, 1, confirmations.Load())
 	}
 }

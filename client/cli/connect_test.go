@@ -33,8 +33,8 @@ func (h *heard) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// hear runs a command until it reports a text on stderr, and returns what it reported.
-func hear(t *testing.T, text string, args ...string) string {
+// runUntilStderr runs a command until it reports a text on stderr, and returns what it reported.
+func runUntilStderr(t *testing.T, text string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -43,7 +43,7 @@ func hear(t *testing.T, text string, args ...string) string {
 		Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false },
 		LookupEnv: func(string) (string, bool) { return "", false }, Dial: porttest.Dialer(t),
 	}
-	root := root(a)
+	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetOut(io.Discard)
 	root.SetErr(errs)
@@ -70,7 +70,7 @@ func TestCommandsReportThatNoServerAnswers(t *testing.T) {
 			t.Parallel()
 			porttest.InVirtualTime(t, func(t *testing.T) {
 				args := append(args, "--server", server, "--token-file", token)
-				got := hear(t, "trying again", args...)
+				got := runUntilStderr(t, "trying again", args...)
 				require.Contains(t, got, "no server could answer: "+server+": connection refused; trying again")
 
 				quick := shell{}.run(t, append(args, "--timeout", "300ms")...)
@@ -94,7 +94,7 @@ func TestCommandsReportASilentServer(t *testing.T) {
 			<-r.Context().Done()
 			return true
 		}
-		got := hear(t, "trying again", "keys", "list", "--server", cluster.URLs()[0], "--token-file", cluster.TokenFile())
+		got := runUntilStderr(t, "trying again", "keys", "list", "--server", cluster.URLs()[0], "--token-file", cluster.TokenFile())
 		require.Contains(t, got, "still waiting: "+cluster.URLs()[0]+": no answer yet; ", "before the request times out")
 	})
 }
@@ -104,7 +104,7 @@ func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		cluster := clienttest.Start(t, 2)
 		cluster.Lead(-1)
-		got := hear(t, "trying again", "keys", "list", "--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
+		got := runUntilStderr(t, "trying again", "keys", "list", "--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
 		require.Contains(t, got, "no leader: "+cluster.URLs()[0]+": ")
 		require.Contains(t, got, cluster.URLs()[1])
 

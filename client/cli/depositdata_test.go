@@ -82,9 +82,9 @@ func TestDepositDataForManyKeys(t *testing.T) {
 func TestDepositDataErrors(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
-		name string
-		args []string
-		says string
+		name     string
+		args     []string
+		wantText string
 	}{
 		{"no credentials", nil, "who can withdraw the stake"},
 		{"two credentials", []string{"--bls-withdrawal", "--withdrawal-address", address}, "give --withdrawal-address or"},
@@ -103,7 +103,7 @@ func TestDepositDataErrors(t *testing.T) {
 	for _, test := range tests {
 		got := shell{}.run(t, depositArgs(t, test.args...)...)
 		require.Equal(t, ExitUsage, got.code, "%s: %s", test.name, got.err)
-		require.Contains(t, got.err, test.says, test.name)
+		require.Contains(t, got.err, test.wantText, test.name)
 		require.Empty(t, got.out)
 	}
 	got := shell{}.run(t, "deposit-data", "--network", "hoodi")

@@ -38,10 +38,10 @@ func withKinds(a *kit.App, get, pods *cobra.Command) *cobra.Command {
 	takeKindAndName(get)
 	add := func(singular string, cmd *cobra.Command, aliases ...string) {
 		acceptAllNamespaces(cmd)
-		plural := calledAs(singular+"s", cmd)
+		plural := renamedCopy(singular+"s", cmd)
 		plural.Aliases = aliases
 		// The singular is no alias, because "get key" and others are released commands.
-		hidden := calledAs(singular, cmd)
+		hidden := renamedCopy(singular, cmd)
 		hidden.Hidden = true
 		get.AddCommand(plural, hidden)
 	}
@@ -49,20 +49,20 @@ func withKinds(a *kit.App, get, pods *cobra.Command) *cobra.Command {
 	add("key", listOrShow(keys.KeysCommand(a), "show"))
 	add("deposit", listOrShow(keys.DepositsCommand(a), "show"))
 	add("pool", listOrShow(keys.PoolsCommand(a), "get"))
-	add("member", below(admin.ClusterCommand(a), "status"), "nodes", "node")
+	add("member", mustFindCommand(admin.ClusterCommand(a), "status"), "nodes", "node")
 	add("event", admin.EventsCommand(a), "ev", "activity")
-	add("token", below(admin.TokensCommand(a), "list"))
-	add("suspension", below(admin.PeopleCommand(a), "list"), "people")
-	add("context", below(admin.ContextCommand(a), "list"))
-	add("backup", below(admin.BackupCommand(a), "list"))
+	add("token", mustFindCommand(admin.TokensCommand(a), "list"))
+	add("suspension", mustFindCommand(admin.PeopleCommand(a), "list"), "people")
+	add("context", mustFindCommand(admin.ContextCommand(a), "list"))
+	add("backup", mustFindCommand(admin.BackupCommand(a), "list"))
 	cloudGroup := clouds.CloudsCommand(a)
 	add("cloud", listOrShow(cloudGroup, "get"))
-	add("kv", listOrShow(below(cloudGroup, "kv"), "get"))
+	add("kv", listOrShow(mustFindCommand(cloudGroup, "kv"), "get"))
 	for _, kind := range []string{"project", "provider", "cluster", "reference", "permission", "quota"} {
-		add(kind, listOrShow(below(cloudGroup, kind+"s"), "get"))
+		add(kind, listOrShow(mustFindCommand(cloudGroup, kind+"s"), "get"))
 	}
 	for _, kind := range []string{"user", "group", "role"} {
-		add(kind, below(cloudGroup, kind+"s list"))
+		add(kind, mustFindCommand(cloudGroup, kind+"s list"))
 	}
 	return get
 }
@@ -107,8 +107,8 @@ func withKindFirst(get *cobra.Command, args []string) []string {
 	return args
 }
 
-// calledAs returns a command with another name, which shares the flags of cmd.
-func calledAs(name string, cmd *cobra.Command) *cobra.Command {
+// renamedCopy returns a command with another name, which shares the flags of cmd.
+func renamedCopy(name string, cmd *cobra.Command) *cobra.Command {
 	other := &cobra.Command{
 		Use: name + strings.TrimPrefix(cmd.Use, cmd.Name()), Short: cmd.Short, Long: cmd.Long,
 		Args: cmd.Args, PreRunE: cmd.PreRunE, RunE: cmd.RunE,
@@ -119,8 +119,8 @@ func calledAs(name string, cmd *cobra.Command) *cobra.Command {
 
 // listOrShow combines a group's list with its command that shows one object. The result lists if the list can take the command line.
 func listOrShow(group *cobra.Command, showVerb string) *cobra.Command {
-	list := below(group, "list")
-	show := below(group, showVerb)
+	list := mustFindCommand(group, "list")
+	show := mustFindCommand(group, showVerb)
 	subjects, _ := argumentSubjects(show)
 	both := &cobra.Command{Use: "get " + kit.OptionalWords(subjects), Short: list.Short + ", or show one"}
 	both.Flags().AddFlagSet(list.Flags())

@@ -122,7 +122,7 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 	working.Health.Since = time.Now().Add(-100 * time.Hour)
 	unknown := podHealth("validator-1", wire.HealthStateUnknown)
 	pool := wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default"}
-	sh := withHealth(stocked(t), working, unknown, podHealth("late", wire.HealthStateWaiting), pool)
+	sh := withHealth(clusterWithKeys(t), working, unknown, podHealth("late", wire.HealthStateWaiting), pool)
 	require.Equal(t, sh.prints(t, "assignments"), sh.prints(t, "get pods"))
 
 	sh.columns = 80
@@ -142,7 +142,7 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 
 func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	key := cluster.Key(1).PublicKey().String()
 	failing := wire.Health{State: wire.HealthStateFailing, Reason: "It is silent.", Since: time.Unix(0, 0), Items: []wire.AttentionItem{
 		{Severity: wire.SeverityCritical, Title: "No votes", Text: "None came.", Action: "Look.", Command: "kubectl logs x"},
@@ -195,12 +195,12 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 		<-r.Context().Done()
 		return true
 	}
-	for says, answer := range map[string]func(int, http.ResponseWriter, *http.Request) bool{
+	for wantText, answer := range map[string]func(int, http.ResponseWriter, *http.Request) bool{
 		"this needs servers from 0.10.0": refuse(http.StatusNotFound, client.TypeNotFound, "no such path"),
 		"not for you":                    refuse(http.StatusForbidden, "forbidden", "not for you"),
 		"no server answered in time":     hang,
 	} {
-		t.Run(says, func(t *testing.T) {
+		t.Run(wantText, func(t *testing.T) {
 			t.Parallel()
 			porttest.InVirtualTime(t, func(t *testing.T) {
 				cluster := withPausedPod(t)
@@ -213,7 +213,7 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 					"describe pod a": "disk-swap", "describe key seed:0": "disk-swap", "describe pool default": "payer", "get pods": "keystores",
 				} {
 					began := time.Now()
-					require.Regexp(t, `(?s)`+want+`.*Not known.*`+says, sh.prints(t, line), line)
+					require.Regexp(t, `(?s)`+want+`.*Not known.*`+wantText, sh.prints(t, line), line)
 					require.Less(t, time.Since(began), 6*time.Second, line)
 				}
 			})
@@ -223,7 +223,7 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 
 func TestPipesGetHealthOnlyFromDescribe(t *testing.T) {
 	t.Parallel()
-	pipe := at(stocked(t))
+	pipe := at(clusterWithKeys(t))
 	terminal := pipe
 	terminal.columns = 200
 	const health = `(?m)^health |HEALTH`
@@ -243,7 +243,7 @@ func TestPipesGetHealthOnlyFromDescribe(t *testing.T) {
 
 func TestPodsWithoutHealthAreThoseOfOthers(t *testing.T) {
 	t.Parallel()
-	sh := withHealth(stocked(t), podHealth("validator-0", wire.HealthStateWorking))
+	sh := withHealth(clusterWithKeys(t), podHealth("validator-0", wire.HealthStateWorking))
 	require.Contains(t, sh.prints(t, "get pods"), "validator-1", "a pipe gets the assignments")
 	sh.columns = 200
 	listed := sh.prints(t, "get pods")

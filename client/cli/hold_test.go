@@ -34,8 +34,8 @@ func TestHoldNeedsPodAndMemory(t *testing.T) {
 func TestHoldRejectsHostProcesses(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]struct {
-		namespace, says string
-		code            int
+		namespace, wantText string
+		code                int
 	}{
 		"host": {"pid:[4026531836]", "this would stop all processes of the machine", ExitFailure},
 		"pod":  {"pid:[4026532001]", "", ExitOK},
@@ -51,7 +51,7 @@ func TestHoldRejectsHostProcesses(t *testing.T) {
 			sh.ctx = ctx
 			got := sh.run(t, "hold", "--pod", "p", "--pod-uid", "u", "--memory", filepath.Join(t.TempDir(), "m"), "--health", "127.0.0.1:0")
 			require.Equal(t, want.code, got.code, got.err)
-			require.Contains(t, got.err, want.says)
+			require.Contains(t, got.err, want.wantText)
 		})
 	}
 }

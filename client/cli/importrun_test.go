@@ -246,7 +246,7 @@ func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 			return sh.env[name], sh.env[name] != ""
 		},
 	}
-	root := root(a)
+	root := newRootCommand(a)
 	var out strings.Builder
 	root.SetArgs([]string{"keys", "import", dir.path, "-o", "json"})
 	root.SetOut(&out)

@@ -101,10 +101,10 @@ func TestInitErrors(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	sh := at(cluster)
 	tests := []struct {
-		name string
-		args []string
-		code int
-		says string
+		name     string
+		args     []string
+		code     int
+		wantText string
 	}{
 		{"no terminal", []string{"--yes"}, ExitUsage, "use --mnemonic-out"},
 		{"both files", []string{"--mnemonic-file", "a", "--mnemonic-out", "b"}, ExitUsage, "omit it"},
@@ -116,7 +116,7 @@ func TestInitErrors(t *testing.T) {
 	for _, test := range tests {
 		got := sh.run(t, append([]string{"init"}, test.args...)...)
 		require.Equal(t, test.code, got.code, "%s: %s", test.name, got.err)
-		require.Contains(t, got.err, test.says, test.name)
+		require.Contains(t, got.err, test.wantText, test.name)
 		require.NotContains(t, got.err, "hunter2")
 		require.NotContains(t, got.err, "abandon")
 	}
@@ -193,7 +193,7 @@ func dialogue(t *testing.T, sh shell, answer func(word string) string) (said, []
 		value, found := sh.env[name]
 		return value, found
 	}}
-	root := root(a)
+	root := newRootCommand(a)
 	var out strings.Builder
 	root.SetArgs([]string{"init"})
 	root.SetIn(keyboard)
@@ -220,7 +220,7 @@ func (fixed) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestInitAsksForWords(t *testing.T) {
+func TestInitAsksForWordsOfTheMnemonic(t *testing.T) {
 	t.Parallel()
 	t.Run("right", func(t *testing.T) {
 		t.Parallel()
@@ -335,13 +335,13 @@ func TestPassphraseFileEncodings(t *testing.T) {
 	require.Zero(t, blank.code, blank.err)
 	require.NotEqual(t, clean.out, blank.out)
 	require.Contains(t, blank.err, "ends with a space, which is used")
-	for content, says := range map[string]string{
+	for content, wantText := range map[string]string{
 		"caf\xe9": "code page", "c\x00a\x00": "UTF-16 without a byte-order mark", "": "empty", "\r\n": "empty",
 		"passphrase:\nsecret\n": "more than one line", "sec\u200bret": "invisible", "caf\ufffd": "lost",
 	} {
 		got := first(content)
 		require.Equal(t, ExitFailure, got.code, "%q", content)
-		require.Contains(t, got.err, says)
+		require.Contains(t, got.err, wantText)
 		require.Contains(t, got.err, "--mnemonic-passphrase-file /")
 		require.Zero(t, first(content, "--mnemonic-passphrase-exact").code, "%q", content)
 	}

@@ -30,7 +30,7 @@ func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(root((&kit.App{})))
+	visit(newRootCommand((&kit.App{})))
 	require.GreaterOrEqual(t, n, 11)
 }
 
@@ -95,7 +95,7 @@ func TestListsOfKeys(t *testing.T) {
 		takes(table, "-")
 	}
 	secret := strings.Repeat("5c", 32)
-	for list, says := range map[string]string{
+	for list, wantText := range map[string]string{
 		"":                     "the list of keys is empty",
 		a + "\n" + secret:      "line 2: malformed BLS public key: expected 96 hexadecimal digits, got 64",
 		a + "," + b[:50] + "o": "line 1, item 2: malformed BLS public key: character 51 is not",
@@ -112,7 +112,7 @@ func TestListsOfKeys(t *testing.T) {
 	} {
 		retired, got := retire(list, "--keys-file", "-")
 		require.NotZero(t, got.code, list)
-		require.Contains(t, got.err, says)
+		require.Contains(t, got.err, wantText)
 		require.NotContains(t, got.err, secret[:8])
 		require.Empty(t, retired, list)
 	}
@@ -126,13 +126,13 @@ func TestNumberIsNeverTakenForAnotherKey(t *testing.T) {
 	derived.Index = 3
 	derived.Path = "m/12381/3600/3/0/0"
 	sh, retire := indexed(t, begins, withIndex, derived)
-	for number, says := range map[string]string{
+	for number, wantText := range map[string]string{
 		"8123":  "and the beginning of " + begins.Pubkey,
 		"3":     "and the derivation index of " + derived.Pubkey,
 		"81239": "no key of the cluster has the validator index",
 	} {
 		retired, got := retire("", number)
-		require.Contains(t, got.err, says)
+		require.Contains(t, got.err, wantText)
 		require.Empty(t, retired)
 	}
 	retired, _ := retire("", "index:8123", "index:3")

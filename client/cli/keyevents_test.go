@@ -31,7 +31,7 @@ func TestCommandsNameTheFormerPodOfAKey(t *testing.T) {
 
 func TestKeyIsShownWhenItsEventsFail(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 		return strings.HasSuffix(r.URL.Path, "/events") && refuse(http.StatusNotFound, "not-found", "no such path")(node, w, r)
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestFormsOfKubectl(t *testing.T) {
 	t.Parallel()
-	sh := at(stocked(t))
+	sh := at(clusterWithKeys(t))
 	for form, line := range map[string]string{
 		"get pods -A": "assignments", "get -A pods": "assignments", "get keys --all-namespaces": "keys list", "get nodes -A": "cluster status",
 		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0", "get key 8c04": "keys show 8c04",
@@ -45,7 +45,7 @@ func TestHabitsLeadToTheRightCommand(t *testing.T) {
 		shell{}.rejects(t, line, ExitUsage, "did you mean "+command+"?")
 	}
 	root := New("test")
-	for word, command := range habits {
+	for word, command := range kubectlEquivalents {
 		words := strings.Fields(command)
 		found, rest, err := root.Find(words)
 		require.NoError(t, err, word)
@@ -56,7 +56,7 @@ func TestHabitsLeadToTheRightCommand(t *testing.T) {
 
 func TestDescribePodSaysWhyItsKeysAreQuarantined(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	cluster.RestOnRelease = true
 	sh := at(cluster)
 	sh.prints(t, "release validator-0")
@@ -66,7 +66,7 @@ func TestDescribePodSaysWhyItsKeysAreQuarantined(t *testing.T) {
 
 func TestReleaseTakesThePodAsAnArgument(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	sh.rejects(t, "release validator-0 --pod validator-1", ExitUsage, "takes one pod")
 	sh.rejects(t, "release validator-0 validator-1", ExitUsage, "at most one pod")
@@ -80,7 +80,7 @@ func TestReleaseTakesThePodAsAnArgument(t *testing.T) {
 
 func TestIndexOfTheSeedIsNotTakenForAValidatorIndex(t *testing.T) {
 	t.Parallel()
-	sh := at(stocked(t))
+	sh := at(clusterWithKeys(t))
 	require.Contains(t, sh.prints(t, "get keys"), "INDEX is the index in the seed, as in seed:2")
 	sh.rejects(t, "keys show index:2", ExitFailure, "write seed:2;")
 	require.Regexp(t, `index in the seed +2 \(seed:2\)`, sh.prints(t, "keys show seed:2"))
@@ -109,7 +109,7 @@ func TestAllocateMentionsItsDeposits(t *testing.T) {
 			answered = true
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusAccepted)
-			tell(w, wire.PendingAllocation{
+			writeAnswer(w, wire.PendingAllocation{
 				ClusterID: clienttest.ClusterID, Namespace: "default", Pod: "a", PodUID: "u", Keys: 2, Missing: 2, Reason: wire.Reason{Code: reason},
 			})
 			return true

@@ -23,7 +23,7 @@ func requireFits(t require.TestingT, text string, width int) {
 
 func TestFilters(t *testing.T) {
 	t.Parallel()
-	sh := at(stocked(t))
+	sh := at(clusterWithKeys(t))
 	for line, rows := range map[string]int{
 		"keys list": 4, "keys list --pod validator-0": 2, "keys list --pod default/validator-0 -n default": 2, "keys list -n other": 0,
 		"keys list --state Held": 4, "keys list --state quarantined": 0, "deposits list --pod validator-1": 2, "deposits list -n other": 0,
@@ -42,7 +42,7 @@ func TestFilters(t *testing.T) {
 
 func TestTablesFitATerminal(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	giveKeys(t, cluster, "lighthouse-validator-of-a-partner-12", 1)
 	audit, _ := audited(t, 3)
 	_, clouds := described(t)
@@ -82,7 +82,7 @@ func TestFittingLosesNoCharacter(t *testing.T) {
 
 func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	key := cluster.Key(1).PublicKey().String()
 	sh.columns = 80
@@ -96,7 +96,7 @@ func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 
 func TestAliases(t *testing.T) {
 	t.Parallel()
-	sh := at(stocked(t))
+	sh := at(clusterWithKeys(t))
 	for alias, line := range map[string]string{
 		"keys ls": "keys list", "get keys": "keys list", "ls pods": "assignments", "get nodes": "cluster status", "cluster ls": "cluster status",
 		"keys get 8c04": "keys show 8c04", "get deposit 8c04": "deposits show 8c04", "get projects": "clouds projects ls", "--version": "version",
@@ -126,7 +126,7 @@ func TestFlagsMeanTheSameEverywhere(t *testing.T) {
 
 func TestOutOverridesTheVariableOfItsOldName(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	folder := t.TempDir()
 	sh := at(cluster).export("OUT="+filepath.Join(folder, "allocate"), "OUTPUT_FILE="+filepath.Join(folder, "old"))
 	line := "deposit-data --network hoodi --count 1 --bls-withdrawal --mnemonic-file " + writeFile(t, strings.Repeat("abandon ", 11)+"about")
@@ -160,7 +160,7 @@ func TestCompletionFromTheCluster(t *testing.T) {
 
 func TestCompletionExplainsFailures(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, at(stocked(t)).prints(t, "__complete keys show 0x"), "_activeHelp_ too many keys")
+	require.Contains(t, at(clusterWithKeys(t)).prints(t, "__complete keys show 0x"), "_activeHelp_ too many keys")
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = refuse(503, "overloaded", "busy $(id)")
 	require.Regexp(t, `^_activeHelp_ .*busy \(id\).*\n:4\n$`, at(cluster).prints(t, "__complete keys show 0x"))

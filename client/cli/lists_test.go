@@ -24,8 +24,8 @@ func refuse(status int, problemType, detail string) func(int, http.ResponseWrite
 	}
 }
 
-// stocked returns a cluster with keys for two pods.
-func stocked(t *testing.T) *clienttest.Cluster {
+// clusterWithKeys returns a cluster with keys for two pods.
+func clusterWithKeys(t *testing.T) *clienttest.Cluster {
 	t.Helper()
 	cluster := clienttest.Start(t, 3)
 	cluster.Members = []string{cluster.URLs()[0], cluster.URLs()[1], ""}
@@ -49,7 +49,7 @@ func giveKeys(t *testing.T, cluster *clienttest.Cluster, pod string, keys int64)
 
 func TestTables(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	key := cluster.Key(1).PublicKey().String()
 	tests := map[string][]string{
@@ -75,7 +75,7 @@ func TestTables(t *testing.T) {
 
 func TestJSONAndYAMLAgree(t *testing.T) {
 	t.Parallel()
-	sh := at(stocked(t))
+	sh := at(clusterWithKeys(t))
 	var fromJSON, fromYAML wire.KeyPage
 	require.NoError(t, json.Unmarshal([]byte(sh.run(t, "keys", "list", "-o", "json").out), &fromJSON))
 	require.NoError(t, yaml.Unmarshal([]byte(sh.run(t, "keys", "list", "-o", "yaml").out), &fromYAML))
@@ -87,7 +87,7 @@ func TestJSONAndYAMLAgree(t *testing.T) {
 // YAML 1.1 takes an unquoted 0x… for an integer.
 func TestYAMLQuotesHexadecimals(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	unquoted := regexp.MustCompile(`(?m)(^|[\s:-])0x[0-9a-f]`)
 	for _, args := range []string{"keys list", "assignments", "deposits list", "keys show " + cluster.Key(1).PublicKey().String()} {

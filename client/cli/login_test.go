@@ -24,7 +24,7 @@ func loggedIn(t *testing.T, cluster *clienttest.Cluster) shell {
 
 func TestContextsSelectTheCluster(t *testing.T) {
 	t.Parallel()
-	prod := stocked(t)
+	prod := clusterWithKeys(t)
 	test := clienttest.StartTLS(t, 1)
 	sh := loggedIn(t, prod)
 	token := test.TokenFile()

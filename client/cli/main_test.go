@@ -82,11 +82,11 @@ func (s shell) prints(t *testing.T, line string) string {
 }
 
 // rejects requires that a command fails with this exit code and text.
-func (s shell) rejects(t *testing.T, line string, code int, says string) {
+func (s shell) rejects(t *testing.T, line string, code int, wantText string) {
 	t.Helper()
 	got := s.run(t, strings.Fields(line)...)
 	require.Equal(t, code, got.code, "%s: %s", line, got.err)
-	require.Contains(t, got.err, says, line)
+	require.Contains(t, got.err, wantText, line)
 }
 
 // export returns a shell with more variables, given as NAME=VALUE without KEYSTEWARD_.
@@ -114,7 +114,7 @@ func (s shell) run(t *testing.T, args ...string) said {
 		Proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), CompletionTimeout: time.Minute,
 		Dial: porttest.Dialer(t),
 	}
-	root := root(a)
+	root := newRootCommand(a)
 	var errs bytes.Buffer
 	out := cmp.Or(s.stdout, &display{})
 	out.columns = s.columns

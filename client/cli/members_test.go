@@ -21,7 +21,7 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 	cluster := clienttest.Start(t, 1)
 	var mu sync.Mutex
 	var list []string
-	looks := 0
+	polls := 0
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -34,7 +34,7 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 		}
 		path := r.Method + " " + r.URL.Path
 		if path == "GET /v1/cluster" {
-			looks++
+			polls++
 			return answer(http.StatusOK, wire.Cluster{
 				ClusterID: clienttest.ClusterID, Leader: "n1-00000001", FailureTolerance: 0,
 				Nodes: []wire.Node{
@@ -42,7 +42,7 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 					{ID: "n2-00000002", Voter: true, Role: wire.NodeRoleVoter, Silent: true, Lag: -1},
 					{ID: "n3-00000003", Voter: true, Role: wire.NodeRoleVoter, Sealed: true},
 					{ID: "n3-00000004", Voter: true, Role: wire.NodeRoleVoter},
-					{ID: "n4-0000000a", Voter: looks > 2, Role: wire.NodeRoleNonvoter, Waiting: "catches up"},
+					{ID: "n4-0000000a", Voter: polls > 2, Role: wire.NodeRoleNonvoter, Waiting: "catches up"},
 				},
 			})
 		}

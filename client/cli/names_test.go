@@ -90,7 +90,7 @@ func shellForList(t *testing.T, list string) (sh shell) {
 	case "cluster status":
 		sh, _ = membership(t)
 	case "seal list":
-		sh, _ = sealed(t)
+		sh, _ = clusterWithSealedNode(t)
 	case "audit list":
 		sh, _ = audited(t, 3)
 	case "backup list":

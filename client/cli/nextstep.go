@@ -45,7 +45,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "add an address of the leader to --server, or correct its --advertise-api; " +
 			"followers forward requests only if they are unsealed and all nodes are upgraded"
 	}
-	if kit.UsesSSO(cmd) && isForPeople(cmd) && client.IsType(err, client.TypeForbidden) {
+	if kit.UsesSSO(cmd) && isUserCommand(cmd) && client.IsType(err, client.TypeForbidden) {
 		return "" // The refusal says whom to ask, and no other command or credential would help.
 	}
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
@@ -57,8 +57,8 @@ func nextStep(cmd *cobra.Command, err error) string {
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 
-// isForPeople reports whether the session of "login --sso" is enough for a command.
-func isForPeople(cmd *cobra.Command) bool {
+// isUserCommand reports whether the session of "login --sso" is enough for a command.
+func isUserCommand(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"whoami", "kubeconfig get"}, kit.CommandPath(cmd))
 }
 

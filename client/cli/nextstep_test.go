@@ -27,9 +27,9 @@ func TestNextStep(t *testing.T) {
 	expired := []string{"--client-cert", alice + ".crt", "--client-key", alice + ".key"}
 	alert := &net.OpError{Op: "remote error", Err: errors.New("tls: expired certificate")}
 	tests := map[string]struct {
-		err   error
-		flags []string
-		says  string
+		err      error
+		flags    []string
+		wantText string
 	}{
 		"usage":          {kit.Usagef("x"), nil, "see keysteward keys list --help"},
 		"no credentials": {&client.Problem{Type: client.TypeUnauthenticated}, nil, "give an access token with --token-file"},
@@ -64,10 +64,10 @@ func TestNextStep(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, cmd.ParseFlags(test.flags))
 			step := nextStep(cmd, fmt.Errorf("wrapped: %w", test.err))
-			if test.says == "" {
+			if test.wantText == "" {
 				require.Empty(t, step)
 			}
-			require.Contains(t, step, test.says)
+			require.Contains(t, step, test.wantText)
 		})
 	}
 }

@@ -40,7 +40,7 @@ func TestRelease(t *testing.T) {
 	t.Parallel()
 	t.Run("free at once", func(t *testing.T) {
 		t.Parallel()
-		cluster := stocked(t)
+		cluster := clusterWithKeys(t)
 		got := at(cluster).run(t, "release", "--pod", "validator-0")
 		require.Zero(t, got.code, got.err)
 		require.Equal(t, "2 keys of pod default/validator-0 (UID uid): free\n", got.out)
@@ -52,7 +52,7 @@ func TestRelease(t *testing.T) {
 	})
 	t.Run("resting, then confirmed", func(t *testing.T) {
 		t.Parallel()
-		cluster := stocked(t)
+		cluster := clusterWithKeys(t)
 		cluster.RestOnRelease = true
 		got := at(cluster).run(t, "release", "--pod", "validator-0", "--namespace", "default")
 		require.Zero(t, got.code, got.err)
@@ -64,7 +64,7 @@ func TestRelease(t *testing.T) {
 	})
 	t.Run("old fence", func(t *testing.T) {
 		t.Parallel()
-		cluster := stocked(t)
+		cluster := clusterWithKeys(t)
 		got := at(cluster).run(t, "release", "--pod", "validator-0", "--fence", "99")
 		require.Equal(t, ExitFailure, got.code)
 		require.Contains(t, got.err, "409 stale-fence")

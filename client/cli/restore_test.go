@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// tell writes an answer in JSON.
-func tell(w io.Writer, what any) {
+// writeAnswer writes an answer in JSON.
+func writeAnswer(w io.Writer, what any) {
 	if err := json.NewEncoder(w).Encode(what); err != nil {
 		panic(err)
 	}
@@ -29,19 +29,19 @@ func TestRestoreCommands(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/restore":
-			tell(w, now)
+			writeAnswer(w, now)
 		case "POST /v1/restore/confirm":
 			body, _ := io.ReadAll(r.Body)
 			confirmed = append(confirmed, strings.TrimSpace(string(body)))
 			if len(now.Missing) > 0 {
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusConflict)
-				tell(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: 409, Detail: now.Missing[0].Detail})
+				writeAnswer(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: 409, Detail: now.Missing[0].Detail})
 				return true
 			}
 			w.WriteHeader(http.StatusNoContent)
 		case "POST /v1/tokens/00000000000000ff/confirm":
-			tell(w, wire.Token{ID: "00000000000000ff", Name: "ci", Role: wire.TokenRoleViewer})
+			writeAnswer(w, wire.Token{ID: "00000000000000ff", Name: "ci", Role: wire.TokenRoleViewer})
 		default:
 			return false
 		}
@@ -99,7 +99,7 @@ func TestRestoreStatusShowsPaymentsBeforeItOffersToResume(t *testing.T) {
 		if r.Method == http.MethodPost {
 			_ = json.NewDecoder(r.Body).Decode(&word)
 		}
-		tell(w, now)
+		writeAnswer(w, now)
 		return true
 	}
 	sh := at(cluster)
@@ -123,9 +123,9 @@ func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/tokens":
-			tell(w, wire.TokenList{Tokens: []wire.Token{{ID: "aa", Suspended: true}, {ID: "bb"}, {ID: "cc", Suspended: true, Expired: true}}})
+			writeAnswer(w, wire.TokenList{Tokens: []wire.Token{{ID: "aa", Suspended: true}, {ID: "bb"}, {ID: "cc", Suspended: true, Expired: true}}})
 		case "POST /v1/tokens/aa/confirm":
-			tell(w, wire.Token{ID: "aa"})
+			writeAnswer(w, wire.Token{ID: "aa"})
 		default:
 			return false
 		}
@@ -155,7 +155,7 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 				if r.Method == http.MethodPost && asked <= 2 {
 					w.Header().Set("Content-Type", "application/problem+json")
 					w.WriteHeader(http.StatusConflict)
-					tell(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
+					writeAnswer(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
 					return true
 				}
 				if r.Method == http.MethodPost {
@@ -168,7 +168,7 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 				if asked <= 2 { // The command reads the restore once before it waits.
 					restore.Missing = append(restore.Missing, c.missing)
 				}
-				tell(w, restore)
+				writeAnswer(w, restore)
 				return true
 			}
 			got := at(cluster).run(t, "restore", "confirm", "--validators-stopped", "--wait")
@@ -190,10 +190,10 @@ func TestStoredBackupsAreListedAndRestored(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch {
 		case r.URL.RequestURI() == "/v1/backups?allClusters=true":
-			tell(w, wire.Backups{Scheduled: true, Files: &files})
+			writeAnswer(w, wire.Backups{Scheduled: true, Files: &files})
 		case r.Method == http.MethodPost:
 			restored = append(restored, r.URL.Path)
-			tell(w, wire.RestoredBackup{ClusterID: "lost"})
+			writeAnswer(w, wire.RestoredBackup{ClusterID: "lost"})
 		default:
 			return false
 		}

@@ -73,14 +73,14 @@ func TestRestoreAsksForConfirmation(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
-	for answer, goes := range map[string]bool{"restore\n": true, "yes\n": false, "\n": false, "": false, "RESTORE\n": false} {
+	for answer, proceeds := range map[string]bool{"restore\n": true, "yes\n": false, "\n": false, "": false, "RESTORE\n": false} {
 		cluster, sent, _ := restores(t, restoredAnswer)
 		sh := at(cluster)
 		sh.terminal = true
 		sh.stdin = strings.NewReader(answer)
 		got := sh.run(t, "restore", path)
-		require.Equal(t, goes, got.code == ExitOK, "%q: %s", answer, got.err)
-		require.Equal(t, goes, len(*sent) > 0)
+		require.Equal(t, proceeds, got.code == ExitOK, "%q: %s", answer, got.err)
+		require.Equal(t, proceeds, len(*sent) > 0)
 	}
 	cluster, sent, _ := restores(t, restoredAnswer)
 	require.Equal(t, ExitUsage, at(cluster).run(t, "restore", path).code, "no terminal")
@@ -91,7 +91,7 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
-	cluster, _, _ := restores(t, func(w http.ResponseWriter) { tell(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}}) })
+	cluster, _, _ := restores(t, func(w http.ResponseWriter) { writeAnswer(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}}) })
 	sh := at(cluster)
 	sh.terminal = true
 	sh.stdin = strings.NewReader("restore\n")

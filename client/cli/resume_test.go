@@ -16,9 +16,9 @@ import (
 func TestDepositsResume(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		waiting wire.Reason
-		stop    wire.Stop
-		says    string
+		waiting  wire.Reason
+		stop     wire.Stop
+		wantText string
 	}{
 		"stopped": {
 			wire.Reason{Code: "stopped", Detail: "something else"},
@@ -52,7 +52,7 @@ func TestDepositsResume(t *testing.T) {
 			sh := at(cluster)
 			got := sh.run(t, "deposits", "resume")
 			require.Zero(t, got.code, got.err)
-			require.Equal(t, test.says, got.out)
+			require.Equal(t, test.wantText, got.out)
 			stops := 0
 			if test.stop.Reason != "" {
 				stops = 1
@@ -88,7 +88,7 @@ func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
 		case seen.Reason != "":
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusBadRequest)
-			tell(w, wire.Problem{RequestID: "1", Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
+			writeAnswer(w, wire.Problem{RequestID: "1", Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
 		default:
 			resumed.Add(1)
 			w.WriteHeader(http.StatusNoContent)

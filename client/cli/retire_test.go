@@ -14,7 +14,7 @@ import (
 
 func TestKeysRetire(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	key := cluster.Key(1).PublicKey().String()
 	got := sh.run(t, "keys", "retire", key, "--reason", "stolen")
@@ -96,7 +96,7 @@ func TestValidatorsAreShownWithTheirKeys(t *testing.T) {
 
 func TestAllocateIntoAFolderWithRetiredKeys(t *testing.T) {
 	t.Parallel()
-	for reason, want := range map[string]struct{ says, file string }{
+	for reason, want := range map[string]struct{ wantText, file string }{
 		"exited":   {"1 key of exited validators kept in", "there"},
 		"operator": {"1 key retired and removed from", "gone"},
 	} {
@@ -107,15 +107,15 @@ func TestAllocateIntoAFolderWithRetiredKeys(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "out")
 			args := allocateArgs(dir, "validator-0", "2", "lighthouse")
 			require.Zero(t, sh.run(t, args...).code)
-			over := cluster.Key(0).PublicKey().String()
-			cluster.Retire(over, reason, "")
+			retiredKey := cluster.Key(0).PublicKey().String()
+			cluster.Retire(retiredKey, reason, "")
 			got := sh.run(t, args...)
 			require.Zero(t, got.code, got.err)
-			require.Contains(t, got.out, want.says)
+			require.Contains(t, got.out, want.wantText)
 			require.Contains(t, got.out, "holds 2 keys")
-			for i, there := range []bool{want.file == "there", true, true} {
+			for i, exists := range []bool{want.file == "there", true, true} {
 				name := filepath.Join(dir, "validators", cluster.Key(uint64(i)).PublicKey().String(), "voting-keystore.json")
-				if there {
+				if exists {
 					require.FileExists(t, name)
 				} else {
 					require.NoFileExists(t, name)

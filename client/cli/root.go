@@ -38,7 +38,7 @@ func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...strin
 // that package main adds are also bound to the environment. A command with its own PersistentPreRunE must call BindEnv
 // itself.
 func New(version string) *cobra.Command {
-	cmd := root(&kit.App{
+	cmd := newRootCommand(&kit.App{
 		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,
 		Command: clouds.OwnCommand, Proc: "/proc",
 	})
@@ -46,7 +46,7 @@ func New(version string) *cobra.Command {
 	return cmd
 }
 
-func root(a *kit.App) *cobra.Command {
+func newRootCommand(a *kit.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "keysteward",
 		Short: "Manage Ethereum validator keys and logical cloud certificates",
@@ -100,7 +100,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keys.KeyOfFlag))
 	root.AddCommand(admin.VersionCommand(a))
 	addConventions(root)
-	suggestForHabits(root)
+	suggestEquivalents(root)
 	return root
 }
 

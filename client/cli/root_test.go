@@ -24,7 +24,7 @@ func TestUsageErrors(t *testing.T) {
 	server := cluster.URLs()[0]
 	// 0.0.0.0 is not a loopback address, but would lead to the same server.
 	urls := strings.NewReplacer("SERVER", server, "BEYOND", strings.Replace(server, "127.0.0.1", "0.0.0.0", 1))
-	tests := []struct{ args, says string }{
+	tests := []struct{ args, wantText string }{
 		{"frobnicate", `unknown command "frobnicate"`},
 		{"alocate", "did you mean allocate?"},
 		{"alocate --pod a --keys 1", `unknown command "alocate" for "keysteward": did you mean allocate?`},
@@ -78,7 +78,7 @@ func TestUsageErrors(t *testing.T) {
 			require.Equal(t, ExitUsage, got.code, got.err)
 			require.Empty(t, cluster.Requests(), "nothing was sent")
 			require.Empty(t, got.out)
-			require.Contains(t, got.err, test.says)
+			require.Contains(t, got.err, test.wantText)
 			require.NotContains(t, got.err, "Usage:", "no usage dump")
 			for line := range strings.Lines(got.err) {
 				require.True(t, strings.HasPrefix(line, "keysteward: "), line)
@@ -89,7 +89,7 @@ func TestUsageErrors(t *testing.T) {
 
 func TestWrongArgumentsOfAddedCommands(t *testing.T) {
 	t.Parallel()
-	for args, says := range map[string]string{
+	for args, wantText := range map[string]string{
 		"server sel-id":    `unknown command "sel-id" for "keysteward server": did you mean seal-id?`,
 		"server seal-id x": `unknown command "x" for "keysteward server seal-id"`,
 	} {
@@ -102,7 +102,7 @@ func TestWrongArgumentsOfAddedCommands(t *testing.T) {
 		root.SetErr(&errs)
 		root.SetArgs(strings.Fields(args))
 		require.Equal(t, ExitUsage, Run(t.Context(), root))
-		require.Contains(t, errs.String(), says)
+		require.Contains(t, errs.String(), wantText)
 	}
 }
 
@@ -152,11 +152,11 @@ func TestEnvironment(t *testing.T) {
 		yes   bool
 	}
 	tests := []struct {
-		name string
-		args []string
-		env  map[string]string
-		want values
-		says string
+		name     string
+		args     []string
+		env      map[string]string
+		want     values
+		wantText string
 	}{
 		{name: "defaults", want: values{name: "default", count: 1}},
 		{
@@ -174,7 +174,7 @@ func TestEnvironment(t *testing.T) {
 		},
 		{
 			name: "malformed", env: map[string]string{"KEYSTEWARD_COUNT": "many"},
-			says: `environment variable KEYSTEWARD_COUNT "many": expected a whole number`,
+			wantText: `environment variable KEYSTEWARD_COUNT "many": expected a whole number`,
 		},
 		{name: "help is no variable", env: map[string]string{"KEYSTEWARD_HELP": "true"}, want: values{name: "default", count: 1}},
 	}
@@ -183,7 +183,7 @@ func TestEnvironment(t *testing.T) {
 			t.Parallel()
 			var got values
 			a := &kit.App{LookupEnv: func(name string) (string, bool) { value, found := test.env[name]; return value, found }}
-			root := root(a)
+			root := newRootCommand(a)
 			cmd := &cobra.Command{Use: "server", RunE: func(*cobra.Command, []string) error { return nil }}
 			cmd.Flags().StringVar(&got.name, "a-name", "default", "")
 			cmd.Flags().IntVar(&got.count, "count", 1, "")
@@ -194,9 +194,9 @@ func TestEnvironment(t *testing.T) {
 			root.SetErr(&errs)
 			root.SetArgs(append([]string{"server"}, test.args...))
 			code := Run(t.Context(), root)
-			if test.says != "" {
+			if test.wantText != "" {
 				require.Equal(t, ExitUsage, code)
-				require.Contains(t, errs.String(), test.says)
+				require.Contains(t, errs.String(), test.wantText)
 				return
 			}
 			require.Zero(t, code, errs.String())

@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// sealed returns a cluster of three members, of which node-2 is sealed, and the changes so far.
-func sealed(t *testing.T) (sh shell, changes func() []string) {
+// clusterWithSealedNode returns a cluster of three members, of which node-2 is sealed, and the changes so far.
+func clusterWithSealedNode(t *testing.T) (sh shell, changes func() []string) {
 	t.Helper()
 	cluster := clienttest.Start(t, 3)
 	var mu sync.Mutex
@@ -67,7 +67,7 @@ func sealed(t *testing.T) (sh shell, changes func() []string) {
 
 func TestSealStatus(t *testing.T) {
 	t.Parallel()
-	sh, _ := sealed(t)
+	sh, _ := clusterWithSealedNode(t)
 	got := sh.run(t, "seal", "status")
 	require.Zero(t, got.code, got.err)
 	for _, want := range []string{
@@ -87,7 +87,7 @@ func TestSealStatus(t *testing.T) {
 
 func TestSealVerify(t *testing.T) {
 	t.Parallel()
-	sh, _ := sealed(t)
+	sh, _ := clusterWithSealedNode(t)
 	got := sh.run(t, "seal", "verify")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.out, "is not one of them")
@@ -97,7 +97,7 @@ func TestSealVerify(t *testing.T) {
 
 func TestSealChanges(t *testing.T) {
 	t.Parallel()
-	sh, changes := sealed(t)
+	sh, changes := clusterWithSealedNode(t)
 	for _, args := range []string{"rotate", "add tpm:11", "remove file:00 --force"} {
 		got := sh.run(t, append([]string{"seal"}, strings.Fields(args)...)...)
 		require.Zero(t, got.code, got.err)
@@ -158,8 +158,8 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 		{Name: "cut", Error: "backup is truncated"},
 	}
 	for name, test := range map[string]struct {
-		backups *wire.Backups
-		says    string
+		backups  *wire.Backups
+		wantText string
 	}{
 		"listed": {
 			&wire.Backups{Scheduled: true, To: "/b", Files: &files},
@@ -189,7 +189,7 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 			}
 			got := at(cluster).run(t, "seal", "remove", "file:old")
 			require.Zero(t, got.code, got.err)
-			require.Contains(t, got.out, test.says)
+			require.Contains(t, got.out, test.wantText)
 		})
 	}
 }

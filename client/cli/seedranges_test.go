@@ -48,7 +48,7 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 		retired, got := retire("", "--keys-file", writeFile(t, saved))
 		require.Equal(t, want, retired, got.err)
 	}
-	for list, says := range map[string]string{
+	for list, wantText := range map[string]string{
 		"seed:66-64":         "is reversed: write seed:64-66",
 		"seed:64-70":         "no key of the cluster has the index 67 of the seed",
 		"seed:70-4294967295": "has the index 71 of the seed",
@@ -60,7 +60,7 @@ func TestKeysAreNamedByRangesOfTheSeed(t *testing.T) {
 		"7 seed:64":          "has public keys and numbers",
 	} {
 		retired, got := retire(list, "-")
-		require.Contains(t, got.err, says, list)
+		require.Contains(t, got.err, wantText, list)
 		require.Empty(t, retired, list)
 	}
 	require.Contains(t, sh.prints(t, "keys show seed:65"), want[1])

@@ -57,7 +57,7 @@ func signedIn(t *testing.T) *person {
 		}
 		return true
 	}
-	p.has(hers("web", "eu", "us"), hers("wiki", "eu"))
+	p.has(ownCloud("web", "eu", "us"), ownCloud("wiki", "eu"))
 	const config = `{current-context: work, contexts: [{name: work, servers: [%[1]s], token-file: %[2]s, sso: true},
 		{name: second, servers: [%[1]s], token-file: %[2]s, sso: true}]}`
 	p.env = map[string]string{
@@ -67,7 +67,7 @@ func signedIn(t *testing.T) *person {
 	return p
 }
 
-func hers(cloud string, references ...string) wire.OwnCloud {
+func ownCloud(cloud string, references ...string) wire.OwnCloud {
 	return wire.OwnCloud{Project: "shop", Cloud: cloud, User: "alice", References: references}
 }
 
@@ -119,7 +119,7 @@ func TestShortNameOfAnEarlierMergeKeepsItsCloud(t *testing.T) {
 		require.Equal(t, "wiki", config.Contexts["alice@eu"].Namespace)
 		require.Equal(t, config.AuthInfos["alice@eu/shop/wiki"], config.AuthInfos["alice@eu"], "it is kept up to date")
 	}
-	p.has(hers("web", "eu"))
+	p.has(ownCloud("web", "eu"))
 	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "current context was among them")
 	require.Equal(t, "alice@eu/shop/web", p.contexts(t), "the short name does not pass to another cloud")
 	require.Empty(t, p.kubeconfig(t).CurrentContext, "her next command was meant for the other cloud")
@@ -130,9 +130,9 @@ func TestNoProjectBecomesCurrentInPlaceOfAnother(t *testing.T) {
 	p := signedIn(t)
 	p.admin.do(t, "clouds projects create aaa", "clouds create aaa trap --namespace trap --user alice --cluster-role view",
 		"clouds references add aaa trap eu --provider acme", "clouds instantiate aaa trap --wait")
-	trap := hers("trap", "eu")
+	trap := ownCloud("trap", "eu")
 	trap.Project = "aaa"
-	p.has(trap, hers("web", "eu"))
+	p.has(trap, ownCloud("web", "eu"))
 	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "choose one with kubectl config use-context")
 	require.Equal(t, "alice@eu/aaa/trap alice@eu/shop/web", p.contexts(t))
 	require.Empty(t, p.kubeconfig(t).CurrentContext)
@@ -150,9 +150,9 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	require.NoError(t, clientcmd.WriteToFile(*config, p.env["KUBECONFIG"]))
 	before := p.kubeconfig(t)
 
-	inactive := hers("wiki", "eu")
+	inactive := ownCloud("wiki", "eu")
 	inactive.Inactive = true
-	down := hers("web", "eu", "us")
+	down := ownCloud("web", "eu", "us")
 	down.Unavailable = down.References
 	p.has(inactive, down)
 	merged := p.run(t, "kubeconfig", "get", "--merge")
@@ -161,11 +161,11 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	down.Inactive = true
 	p.has(inactive, down)
 	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "shop/wiki is suspended")
-	p.own.Store(&wire.OwnClouds{Clouds: []wire.OwnCloud{hers("web", "eu")}, OmittedGroups: 2})
+	p.own.Store(&wire.OwnClouds{Clouds: []wire.OwnCloud{ownCloud("web", "eu")}, OmittedGroups: 2})
 	require.Regexp(t, "2 of your groups .* --prefer-cloud", p.run(t, "kubeconfig", "get", "--merge").err)
 	p.own.Store(nil)
 	require.NotZero(t, p.run(t, "kubeconfig", "get", "--merge", "--timeout", "100ms").code)
-	p.has(hers("web", "eu"))
+	p.has(ownCloud("web", "eu"))
 	p.do(t, "kubeconfig get shop/web --merge", "kubeconfig get")
 	require.Equal(t, before, p.kubeconfig(t))
 
@@ -209,7 +209,7 @@ func TestTakenNameDoesNotKeepOutHerOtherClouds(t *testing.T) {
 func TestUnavailableClusterDoesNotBecomeCurrent(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
-	web := hers("web", "eu", "us")
+	web := ownCloud("web", "eu", "us")
 	web.Unavailable = []string{"eu", "us"}
 	p.has(web)
 	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "kubectl has no current context")
@@ -223,12 +223,12 @@ func TestUnavailableClusterDoesNotBecomeCurrent(t *testing.T) {
 }
 
 // lasts returns how long a command takes to fail with a text, in virtual time.
-func (s shell) lasts(t *testing.T, line, says string) time.Duration {
+func (s shell) lasts(t *testing.T, line, wantText string) time.Duration {
 	t.Helper()
 	began := time.Now()
 	got := s.run(t, strings.Fields(line)...)
 	require.NotZero(t, got.code)
-	require.Contains(t, got.err, says)
+	require.Contains(t, got.err, wantText)
 	return time.Since(began)
 }
 

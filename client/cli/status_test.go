@@ -112,7 +112,7 @@ func TestStatusNamesTheNodeThatAnswered(t *testing.T) {
 	require.Contains(t, got.out, "(answered by ks-1, hoodi, leader ks-0)")
 }
 
-var wordsOfValidators = regexp.MustCompile(`(?i)validator|\bkeys?\b|keystore|deposit|\bpods?\b|pool|quarantine|assignments`)
+var validatorTerms = regexp.MustCompile(`(?i)validator|\bkeys?\b|keystore|deposit|\bpods?\b|pool|quarantine|assignments`)
 
 func TestStatusShowsOnlyWhatIsInUse(t *testing.T) {
 	t.Parallel()
@@ -121,7 +121,7 @@ func TestStatusShowsOnlyWhatIsInUse(t *testing.T) {
 
 	o.Unused = wire.Unused{Validators: true}
 	out := at(withOverviews(t, o)).prints(t, "status")
-	require.Equal(t, []string{"validator"}, wordsOfValidators.FindAllString(out, -1), out)
+	require.Equal(t, []string{"validator"}, validatorTerms.FindAllString(out, -1), out)
 	require.Contains(t, out, "keysteward get clouds")
 	requireFits(t, out, 80)
 
@@ -159,9 +159,9 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/restore":
-			tell(w, wire.Restore{Number: 1, Open: true, CanHoldDeposits: true, WaitEndsAt: time.Now(), Unused: wire.Unused{Validators: true}})
+			writeAnswer(w, wire.Restore{Number: 1, Open: true, CanHoldDeposits: true, WaitEndsAt: time.Now(), Unused: wire.Unused{Validators: true}})
 		case "PUT /v1/snapshot":
-			tell(w, wire.RestoredBackup{Number: 1, Changes: &[]wire.RestoreChange{}})
+			writeAnswer(w, wire.RestoredBackup{Number: 1, Changes: &[]wire.RestoreChange{}})
 		case "POST /v1/restore/confirm":
 			_ = json.NewDecoder(r.Body).Decode(&word)
 			w.WriteHeader(http.StatusNoContent)
@@ -174,7 +174,7 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	got := sh.run(t, "restore", backupOfClouds(t), "--yes")
 	require.Zero(t, got.code, got.err)
 	all := got.err + got.out + sh.prints(t, "restore status") + sh.prints(t, "restore confirm")
-	require.NotRegexp(t, wordsOfValidators, strings.ReplaceAll(all, "key-encryption keys", ""))
+	require.NotRegexp(t, validatorTerms, strings.ReplaceAll(all, "key-encryption keys", ""))
 	require.Regexp(t, `(?s): 3 clouds\n.*next: keysteward restore confirm\n.*restore 1 confirmed`, all)
 	require.Equal(t, wire.RestoreWord{Number: 1, ValidatorsStopped: true}, word)
 

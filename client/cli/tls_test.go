@@ -59,7 +59,7 @@ func TestTLSErrors(t *testing.T) {
 	made := t.TempDir()
 	require.Zero(t, shell{}.run(t, "tls", "init", "--out", made, "--nodes", "n1=a.example").code)
 	server := clienttest.Start(t, 1).URLs()[0]
-	for args, says := range map[string]string{
+	for args, wantText := range map[string]string{
 		"tls init --nodes n1=a":                                "--out is required",
 		"tls init --out DIR":                                   "--nodes is required",
 		"tls init --out DIR --nodes n1":                        `--nodes: invalid name: "n1": expected NAME=HOST`,
@@ -81,7 +81,7 @@ func TestTLSErrors(t *testing.T) {
 			t.Parallel()
 			got := shell{}.run(t, strings.Fields(strings.NewReplacer("DIR", filepath.Join(t.TempDir(), "d"), "SERVER", server).Replace(args))...)
 			require.Equal(t, ExitUsage, got.code, got.err)
-			require.Contains(t, got.err, says)
+			require.Contains(t, got.err, wantText)
 		})
 	}
 	got := shell{}.run(t, "tls", "client", "a", "--out", t.TempDir())

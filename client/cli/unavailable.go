@@ -31,7 +31,7 @@ func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 // of [New], so that they fail with the reason instead of being unknown.
 func RefuseServerCommands(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{Use: "server", Short: "Run a cluster member", GroupID: ClusterGroup})
-	below(root, "cluster").AddCommand(&cobra.Command{Use: "recover", Short: "Recover from permanent quorum loss"})
+	mustFindCommand(root, "cluster").AddCommand(&cobra.Command{Use: "recover", Short: "Recover from permanent quorum loss"})
 	refuseCommands(root, "a member needs Linux or macOS, and cgo for the C library blst, with which it signs: "+useFullProgram,
 		"server", "cluster recover")
 }
@@ -39,7 +39,7 @@ func RefuseServerCommands(root *cobra.Command) {
 func refuseCommands(root *cobra.Command, reason string, paths ...string) {
 	for _, path := range paths {
 		refusal := fmt.Errorf("%s is not available in this build: %s", path, reason)
-		cmd := below(root, path)
+		cmd := mustFindCommand(root, path)
 		cmd.Short += " (not in this build)"
 		cmd.Long = strings.Join(kit.Wrap(refusal.Error()+".", kit.UsualWidth), "\n") + "\n\n" + cmd.Long
 		cmd.Args = cobra.ArbitraryArgs
@@ -48,8 +48,8 @@ func refuseCommands(root *cobra.Command, reason string, paths ...string) {
 	}
 }
 
-// below returns the command at a path such as "keys list", which must exist.
-func below(cmd *cobra.Command, path string) *cobra.Command {
+// mustFindCommand returns the command at a path such as "keys list", which must exist.
+func mustFindCommand(cmd *cobra.Command, path string) *cobra.Command {
 	for name := range strings.FieldsSeq(path) {
 		commands := cmd.Commands()
 		cmd = commands[slices.IndexFunc(commands, func(c *cobra.Command) bool { return c.Name() == name })]

@@ -12,7 +12,7 @@ import (
 
 func TestVerify(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	chain := clienttest.StartChain(t)
 	chain.Pay(cluster)
 	args := []string{"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract", clienttest.Contract, "--settle", "0s"}
@@ -49,7 +49,7 @@ func TestVerify(t *testing.T) {
 
 func TestExport(t *testing.T) {
 	t.Parallel()
-	cluster := stocked(t)
+	cluster := clusterWithKeys(t)
 	left := map[string]wire.DepositState{
 		cluster.Key(0).PublicKey().String(): wire.DepositStateSigned,
 		cluster.Key(1).PublicKey().String(): wire.DepositStatePlanned,

@@ -167,7 +167,7 @@ func (c *Chain) count(block uint64) (any, error) {
 			n++
 		}
 	}
-	return hexutil.Bytes(pack(binary.LittleEndian.AppendUint64(nil, n))), nil
+	return hexutil.Bytes(packBytes(binary.LittleEndian.AppendUint64(nil, n))), nil
 }
 
 func (c *Chain) logs(raw json.RawMessage) (any, error) {
@@ -189,7 +189,7 @@ func (c *Chain) logs(raw json.RawMessage) (any, error) {
 		amount := binary.LittleEndian.AppendUint64(nil, p.AmountGwei)
 		logs = append(logs, map[string]any{
 			"address": Contract, "topics": []string{"0x649bbc62d0e31342afea4e5cd82d4049e7e1ee912fc0889aa790803be39038c5"},
-			"data":        hexutil.Bytes(pack(p.PublicKey[:], p.Credentials[:], amount, p.Signature[:], number)),
+			"data":        hexutil.Bytes(packBytes(p.PublicKey[:], p.Credentials[:], amount, p.Signature[:], number)),
 			"blockNumber": hexutil.Uint64(p.Block), "blockHash": BlockHash(p.Block), "transactionHash": p.Tx,
 			"transactionIndex": "0x0", "logIndex": hexutil.Uint64(i), "removed": false,
 		})
@@ -207,8 +207,8 @@ func (c *Chain) transaction(raw json.RawMessage) any {
 	return nil
 }
 
-// pack ABI-encodes each value as the Solidity type "bytes".
-func pack(values ...[]byte) []byte {
+// packBytes ABI-encodes each value as the Solidity type "bytes".
+func packBytes(values ...[]byte) []byte {
 	kind, err := abi.NewType("bytes", "", nil)
 	if err != nil {
 		panic(err)

@@ -42,9 +42,9 @@ func (m member) routes() http.Handler {
 	return mux
 }
 
-// atOnce answers immediately and ignores the parameter "wait", because the fake cluster would not change while the request
+// withoutWaiting answers immediately and ignores the parameter "wait", because the fake cluster would not change while the request
 // waits. It asks clients to repeat a pending request after a second.
-func (m member) atOnce(w http.ResponseWriter, r *http.Request) {
+func (m member) withoutWaiting(w http.ResponseWriter, r *http.Request) {
 	m.serve(retrySoonWriter{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
 }
 
@@ -111,7 +111,7 @@ func (m member) allocate(w http.ResponseWriter, r *http.Request) {
 		m.c.deposit() //nolint:contextcheck // the change outlives the request
 	}
 	if m.c.Tamper == nil && m.c.Info == nil {
-		m.atOnce(w, r)
+		m.withoutWaiting(w, r)
 		return
 	}
 	if err := m.tamper(w, r); err != nil {
@@ -140,7 +140,7 @@ func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.ContentLength = int64(len(body))
 	var outer wire.Allocation
-	if !forward(m.atOnce, w, r, &outer) {
+	if !forward(m.withoutWaiting, w, r, &outer) {
 		return nil
 	}
 	info := wire.AllocationInfo(ClusterID, asked.Namespace, asked.Pod, asked.PodUID)

@@ -26,11 +26,11 @@ type kubernetes struct {
 	key       *ecdsa.PrivateKey
 	authority *x509.Certificate
 	serial    int64
-	// waits is how many times a client must read a cloud before the cloud stops being pending. A negative number means forever.
-	waits  int
-	reason wire.WaitReason
-	// looks counts how many times clients have read a cloud, for each revision of the cloud's plan.
-	looks map[uint64]int
+	// readsUntilReady is how many times a client must read a cloud before the cloud stops being pending. A negative number means forever.
+	readsUntilReady int
+	reason          wire.WaitReason
+	// reads counts how many times clients have read a cloud, for each revision of the cloud's plan.
+	reads map[uint64]int
 }
 
 func newKubernetes() (*kubernetes, error) {
@@ -38,7 +38,7 @@ func newKubernetes() (*kubernetes, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &kubernetes{key: key, looks: map[uint64]int{}, authority: &x509.Certificate{
+	k := &kubernetes{key: key, reads: map[uint64]int{}, authority: &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "fake-kubernetes"}, IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), KeyUsage: x509.KeyUsageCertSign,
 	}}
@@ -65,10 +65,10 @@ func (c *Cluster) ClientAuthority() *x509.Certificate { return c.kubernetes.auth
 
 // Await keeps logical clouds pending, with the given reason, until clients have read a cloud's status or kubeconfig the
 // given number of times. A negative number means forever.
-func (c *Cluster) Await(looks int, reason wire.WaitReason) {
+func (c *Cluster) Await(reads int, reason wire.WaitReason) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kubernetes.waits = looks
+	c.kubernetes.readsUntilReady = reads
 	c.kubernetes.reason = reason
 }
 
@@ -82,7 +82,7 @@ func (m member) reconcileAndServe(w http.ResponseWriter, r *http.Request) {
 	if m.Leads() {
 		m.c.reconcile(r.PathValue("project"), r.PathValue("cloud"))
 	}
-	m.atOnce(w, r)
+	m.withoutWaiting(w, r)
 }
 
 func (c *Cluster) reconcile(project, name string) {
@@ -94,12 +94,12 @@ func (c *Cluster) reconcile(project, name string) {
 	}
 	k := c.kubernetes
 	revision := cloud.GetPlan().GetRevision()
-	k.looks[revision]++
+	k.reads[revision]++
 	if fsm.IsUp(cloud) && cloud.GetKey() == nil {
 		c.makeKey(cloud)
 	}
 	for _, row := range slices.Collect(c.state.View().Certificates(project, name)) {
-		c.advance(row, k.waits < 0 || k.looks[revision] <= k.waits)
+		c.advance(row, k.readsUntilReady < 0 || k.reads[revision] <= k.readsUntilReady)
 	}
 }
 

@@ -50,7 +50,7 @@ func (c *Cluster) deposit() {
 	if len(requests) == 0 {
 		return
 	}
-	c.needSeed()
+	c.ensureSeed()
 	c.state.GenerateKeys(c.sealer.Seed)
 	c.state.SignDeposits(c.sealer.Seed)
 	view := c.state.View()
@@ -59,11 +59,11 @@ func (c *Cluster) deposit() {
 	for _, r := range requests {
 		pod := r.GetPod()
 		keys := view.Request(pod.GetNamespace(), pod.GetName()).GetReserved()
-		free := min(c.waited[pod.GetUid()], int(r.GetKeys())-1)
-		if c.PendingFor >= 0 && c.waited[pod.GetUid()] >= c.PendingFor {
+		free := min(c.polls[pod.GetUid()], int(r.GetKeys())-1)
+		if c.PendingFor >= 0 && c.polls[pod.GetUid()] >= c.PendingFor {
 			free = len(keys)
 		}
-		c.waited[pod.GetUid()]++
+		c.polls[pod.GetUid()]++
 		for _, pubkey := range keys[:min(free, len(keys))] {
 			if d := c.state.View().Deposit(pubkey); d != nil {
 				// Imported keys have no deposit.
@@ -79,9 +79,9 @@ func (c *Cluster) PayOffers() {
 	view := c.state.View()
 	paid := &fsmpb.ObserveOffers{}
 	for k := range view.AwaitedKeys() {
-		terms := view.TermsOf(k)
+		settings := view.TermsOf(k)
 		paid.Found = append(paid.Found, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex(), Stake: &fsmpb.Stake{
-			Credentials: terms.GetCredentials(), AmountGwei: terms.GetAmountGwei(), BlockNumber: 1 << 20, TxHash: k.GetPubkey()[:32],
+			Credentials: settings.GetCredentials(), AmountGwei: settings.GetAmountGwei(), BlockNumber: 1 << 20, TxHash: k.GetPubkey()[:32],
 		}})
 	}
 	c.state.Must(fsmpb.NewCommand(paid))
@@ -90,7 +90,7 @@ func (c *Cluster) PayOffers() {
 // AllowOffers prepares the cluster to generate keys that another party pays for. It sets the fixed seed, and marks the
 // leader's searches for existing deposits of that seed as finished. If [Cluster.Adopt] was called, the seed counts as used.
 func (c *Cluster) AllowOffers() {
-	c.needSeed()
+	c.ensureSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
 		c.state.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
 			ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: hexutil.MustDecode(Contract), NextIndex: 20, Done: true,
@@ -99,8 +99,8 @@ func (c *Cluster) AllowOffers() {
 	c.state.Must(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: fsm.FirstOfferedIndex, SearchDone: true}))
 }
 
-// needSeed sets a seed if there is none.
-func (c *Cluster) needSeed() {
+// ensureSeed sets a seed if there is none.
+func (c *Cluster) ensureSeed() {
 	if c.SeedFingerprint() != "" {
 		return
 	}
@@ -161,7 +161,7 @@ func (c *Cluster) Import(key wire.Key) {
 
 // Adopt makes the cluster act as if it had found an existing deposit on the chain for the seed's key with index n.
 func (c *Cluster) Adopt(n uint64) {
-	c.needSeed()
+	c.ensureSeed()
 	c.state.AdoptKey(c.sealer.Seed, n)
 }
 

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	maxRecord    = 256 << 10
-	recordFormat = 1
-	lockPause    = 20 * time.Millisecond
-	forgetAfter  = 7 * 24 * time.Hour
+	maxRecord         = 256 << 10
+	recordFormat      = 1
+	lockPause         = 20 * time.Millisecond
+	deleteUnusedAfter = 7 * 24 * time.Hour
 )
 
 // ErrCache is wrapped by errors about the cache. The plugin also works without a cache.
@@ -41,7 +41,7 @@ func OpenCache(folder, subject string) (*Cache, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
-	case !info.IsDir() || !isOurs(info):
+	case !info.IsDir() || !isOwnedByUser(info):
 		return nil, fmt.Errorf("%w: %s is not a folder of this user", ErrCache, folder)
 	case !isPrivate(info):
 		return nil, fmt.Errorf("%w: others can read %s: set its mode to 0700", ErrCache, folder)
@@ -69,13 +69,13 @@ type record struct {
 // load reads the cached credential. It returns false if the file is missing, damaged, or accessible to other users.
 func (c *Cache) load() (record, bool) {
 	var r record
-	f, err := os.OpenFile(c.path, os.O_RDONLY|plainFile, 0)
+	f, err := os.OpenFile(c.path, os.O_RDONLY|safeOpenFlags, 0)
 	if err != nil {
 		return r, false
 	}
 	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || !isOurs(info) || !isPrivate(info) {
+	if err != nil || !info.Mode().IsRegular() || !isOwnedByUser(info) || !isPrivate(info) {
 		return r, false
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxRecord))
@@ -119,7 +119,7 @@ func (c *Cache) save(r record) error {
 	return nil
 }
 
-// deleteUnused deletes the cached credentials that were last saved more than forgetAfter ago.
+// deleteUnused deletes the cached credentials that were last saved more than deleteUnusedAfter ago.
 func (c *Cache) deleteUnused() {
 	own, err := os.Stat(c.path)
 	if err != nil {
@@ -131,7 +131,7 @@ func (c *Cache) deleteUnused() {
 	}
 	for _, file := range files {
 		info, err := file.Info()
-		if err == nil && own.ModTime().Sub(info.ModTime()) > forgetAfter &&
+		if err == nil && own.ModTime().Sub(info.ModTime()) > deleteUnusedAfter &&
 			(strings.HasSuffix(file.Name(), ".json") || strings.HasPrefix(file.Name(), "new-")) {
 			_ = os.Remove(filepath.Join(filepath.Dir(c.path), file.Name()))
 		}
@@ -143,7 +143,7 @@ func (c *Cache) remove() { _ = os.Remove(c.path) }
 // lock locks the cache against other processes until unlock is called. So if many kubectl processes start together, only one
 // of them sends a request to the cluster.
 func (c *Cache) lock(ctx context.Context) (unlock func(), err error) {
-	lock := flock.New(strings.TrimSuffix(c.path, ".json")+".lock", flock.SetFlag(os.O_RDWR|os.O_CREATE|plainFile))
+	lock := flock.New(strings.TrimSuffix(c.path, ".json")+".lock", flock.SetFlag(os.O_RDWR|os.O_CREATE|safeOpenFlags))
 	_, err = lock.TryLockContext(ctx, lockPause)
 	switch {
 	case err == nil:

@@ -88,7 +88,7 @@ func TestFolders(t *testing.T) {
 	other, err := OpenCache(filepath.Join(dir, "new", "folder"), "bob")
 	require.NoError(t, err)
 	require.NotEqual(t, cache.path, other.path)
-	week := time.Now().Add(-forgetAfter - time.Minute)
+	week := time.Now().Add(-deleteUnusedAfter - time.Minute)
 	require.NoError(t, os.Chtimes(cache.path, week, week))
 	require.NoError(t, other.save(record{credential: issue(t, start, time.Hour), Fetched: start}))
 	require.NoFileExists(t, cache.path, "not written for a week")

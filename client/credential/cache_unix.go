@@ -7,10 +7,10 @@ import (
 	"syscall"
 )
 
-// plainFile has the flags with which opening a file neither follows a link nor waits for a pipe.
-const plainFile = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
+// safeOpenFlags has the flags with which opening a file neither follows a link nor waits for a pipe.
+const safeOpenFlags = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 
-func isOurs(info os.FileInfo) bool {
+func isOwnedByUser(info os.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(stat.Uid) == os.Geteuid()
 }

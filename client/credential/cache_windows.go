@@ -4,8 +4,8 @@ import "os"
 
 // Windows has no file modes. The cache relies on the permissions that it inherits from the user's profile, as kubectl's files do.
 
-const plainFile = 0
+const safeOpenFlags = 0
 
-func isOurs(os.FileInfo) bool { return true }
+func isOwnedByUser(os.FileInfo) bool { return true }
 
 func isPrivate(os.FileInfo) bool { return true }

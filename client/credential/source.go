@@ -13,8 +13,8 @@ const (
 	// renewalPause is the interval at which the kubectl credential plugin polls the cluster for a new certificate, once the
 	// cached one is due for renewal.
 	renewalPause = time.Minute
-	// minUse is the shortest lifetime that the plugin reports to client-go, unless the credential really expires sooner.
-	minUse = 10 * time.Second
+	// minReportedLifetime is the shortest lifetime that the plugin reports to client-go, unless the credential really expires sooner.
+	minReportedLifetime = 10 * time.Second
 )
 
 // Meaning classifies an error from Source.Fetch, and so decides what happens to the cached credential.
@@ -59,7 +59,7 @@ func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 		c, err := s.Fetch(ctx, true)
 		return s.answer(record{credential: c, Fetched: s.Now()}, err)
 	}
-	if r, ok := s.Cache.load(); ok && s.fresh(r) {
+	if r, ok := s.Cache.load(); ok && s.isFresh(r) {
 		return s.answer(r, nil)
 	}
 	unlock, err := s.Cache.lock(ctx)
@@ -70,7 +70,7 @@ func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 	}
 	// The cache is read again, because another process may have saved a credential in the meantime.
 	r, cached := s.Cache.load()
-	if cached && s.fresh(r) {
+	if cached && s.isFresh(r) {
 		return s.answer(r, nil)
 	}
 	if !cached || !r.credential.valid(s.Now()) {
@@ -79,22 +79,22 @@ func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 	return s.refresh(ctx, r)
 }
 
-// fresh reports whether a record can be used without asking the cluster.
-func (s *Source) fresh(r record) bool {
+// isFresh reports whether a record can be used without asking the cluster.
+func (s *Source) isFresh(r record) bool {
 	now := s.Now()
-	return r.credential.valid(now) && !now.Before(r.Fetched) && now.Before(s.until(r))
+	return r.credential.valid(now) && !now.Before(r.Fetched) && now.Before(s.nextCheck(r))
 }
 
-// until returns the time at which the cluster must be asked again.
-func (s *Source) until(r record) time.Time {
+// nextCheck returns the time at which the cluster must be asked again.
+func (s *Source) nextCheck(r record) time.Time {
 	until := r.Fetched.Add(s.For)
-	if renewal := later(r.credential.renewAt(), r.Fetched.Add(renewalPause)); renewal.Before(until) {
+	if renewal := laterOf(r.credential.renewAt(), r.Fetched.Add(renewalPause)); renewal.Before(until) {
 		until = renewal
 	}
-	return later(until, r.Failed.Add(retryPause))
+	return laterOf(until, r.Failed.Add(retryPause))
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
 	}
@@ -106,7 +106,7 @@ func (s *Source) answer(r record, err error) (Credential, time.Time, error) {
 	if err != nil {
 		return Credential{}, time.Time{}, err
 	}
-	until := later(s.until(r), s.Now().Add(minUse))
+	until := laterOf(s.nextCheck(r), s.Now().Add(minReportedLifetime))
 	if end := r.credential.NotAfter.Add(-expiryMargin); end.Before(until) {
 		until = end
 	}
@@ -121,10 +121,10 @@ func (s *Source) fetch(ctx context.Context) (Credential, time.Time, error) {
 		}
 		return s.answer(record{}, err)
 	}
-	return s.keep(record{credential: c, Fetched: s.Now()})
+	return s.saveAndAnswer(record{credential: c, Fetched: s.Now()})
 }
 
-func (s *Source) keep(r record) (Credential, time.Time, error) {
+func (s *Source) saveAndAnswer(r record) (Credential, time.Time, error) {
 	if err := s.Cache.save(r); err != nil {
 		s.Warn(err)
 	}
@@ -142,13 +142,13 @@ func (s *Source) refresh(ctx context.Context, r record) (Credential, time.Time, 
 		next.Fetched = s.Now()
 	}
 	if err == nil {
-		return s.keep(next)
+		return s.saveAndAnswer(next)
 	}
 	switch s.Means(err) {
 	case Away:
 		s.Warn(err)
 		r.Failed = s.Now()
-		return s.keep(r)
+		return s.saveAndAnswer(r)
 	case Pending:
 		// The cached credential is outdated, because the logical cloud has changed. Delete it, and wait for the new one.
 		s.Cache.remove()

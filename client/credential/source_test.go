@@ -47,24 +47,24 @@ func issue(t testing.TB, from time.Time, life time.Duration) Credential {
 }
 
 var (
-	errAway    = errors.New("no server answers")
-	errPending = errors.New("there is none yet")
-	errGone    = errors.New("it is terminated")
-	errMistake = errors.New("no token file")
+	errUnreachable = errors.New("no server answers")
+	errPending     = errors.New("there is none yet")
+	errGone        = errors.New("it is terminated")
+	errMistake     = errors.New("no token file")
 )
 
 // bench is a source with a fake cluster and clock.
 type bench struct {
 	*Source
 
-	now    time.Time
-	gives  Credential
-	looks  error // at what is the newest
-	fails  error // without waiting
-	awaits error // with waiting
-	asked  []bool
-	looked int // whether there is another one
-	warned []error
+	now        time.Time
+	gives      Credential
+	currentErr error // at what is the newest
+	fails      error // without waiting
+	awaits     error // with waiting
+	asked      []bool
+	looked     int // whether there is another one
+	warned     []error
 }
 
 func newBench(t *testing.T) *bench {
@@ -76,11 +76,11 @@ func newBench(t *testing.T) *bench {
 		Cache: cache, For: 5 * time.Minute, Now: func() time.Time { return b.now },
 		Warn: func(err error) { b.warned = append(b.warned, err) },
 		Means: func(err error) Meaning {
-			return map[error]Meaning{errAway: Away, errPending: Pending, errGone: Gone}[err]
+			return map[error]Meaning{errUnreachable: Away, errPending: Pending, errGone: Gone}[err]
 		},
 		Current: func(_ context.Context, c Credential) (bool, error) {
 			b.looked++
-			return bytes.Equal(c.Key, b.gives.Key), b.looks
+			return bytes.Equal(c.Key, b.gives.Key), b.currentErr
 		},
 		Fetch: func(_ context.Context, wait bool) (Credential, error) {
 			b.asked = append(b.asked, wait)
@@ -108,7 +108,7 @@ func TestCachedCredentialIsUsed(t *testing.T) {
 	first, until := b.get(t)
 	require.Equal(t, start.Add(5*time.Minute), until)
 	b.gives = issue(t, start, time.Hour)
-	b.now = start.Add(5*time.Minute - minUse)
+	b.now = start.Add(5*time.Minute - minReportedLifetime)
 	again, until := b.get(t)
 	require.Equal(t, first, again)
 	require.Equal(t, start.Add(5*time.Minute), until, "of the first")
@@ -156,13 +156,13 @@ func TestCacheIsUsedWhileClusterIsUnreachable(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	first, _ := b.get(t)
-	b.looks = errAway
-	b.awaits = errAway
+	b.currentErr = errUnreachable
+	b.awaits = errUnreachable
 	b.now = start.Add(6 * time.Minute)
 	kept, until := b.get(t)
 	require.Equal(t, first, kept)
 	require.Equal(t, b.now.Add(30*time.Second), until)
-	require.Equal(t, []error{errAway}, b.warned)
+	require.Equal(t, []error{errUnreachable}, b.warned)
 	b.now = b.now.Add(29 * time.Second)
 	_, _ = b.get(t)
 	require.Equal(t, 1, b.looked, "it is left alone for a while")
@@ -172,7 +172,7 @@ func TestCacheIsUsedWhileClusterIsUnreachable(t *testing.T) {
 
 	b.now = first.NotAfter
 	_, _, err := b.Get(t.Context())
-	require.ErrorIs(t, err, errAway)
+	require.ErrorIs(t, err, errUnreachable)
 	require.Equal(t, []bool{true, true}, b.asked, "there is nothing to serve, so it waits")
 }
 
@@ -201,8 +201,8 @@ func TestRejectionsAndLocalErrors(t *testing.T) {
 			require.ErrorIs(t, err, test.fails)
 			require.Zero(t, c)
 			require.Len(t, b.asked, test.asks)
-			_, there := b.Cache.load()
-			require.NotEqual(t, test.removed, there)
+			_, exists := b.Cache.load()
+			require.NotEqual(t, test.removed, exists)
 		})
 	}
 }
@@ -227,7 +227,7 @@ func TestWithoutACache(t *testing.T) {
 	for range 2 {
 		_, until, err := b.Get(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, start.Add(minUse), until)
+		require.Equal(t, start.Add(minReportedLifetime), until)
 	}
 	require.Equal(t, []bool{true, true}, b.asked)
 }

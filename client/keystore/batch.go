@@ -61,7 +61,7 @@ const maxScryptWorkers = 4
 
 // complete sets defaults, except for the password.
 func (o Options) complete() (Options, error) {
-	if o.KDF == Fast && o.Password.given() {
+	if o.KDF == Fast && o.Password.isSet() {
 		return Options{}, errFastWithPassword
 	}
 	o.fast = o.KDF == Fast
@@ -97,7 +97,7 @@ func (o Options) kdfModule() kdfModule { return kdfModule{Function: o.KDF, Param
 
 // withPassword generates a password if there is none.
 func (o Options) withPassword() (Options, error) {
-	if o.Password.given() {
+	if o.Password.isSet() {
 		return o, nil
 	}
 	if o.fast {
@@ -115,7 +115,7 @@ func (o Options) withPassword() (Options, error) {
 // The error is ErrEmptyPassword if Options.Password is the zero value. It stops at the first
 // error and when ctx ends.
 func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, error) {
-	if !options.Password.given() {
+	if !options.Password.isSet() {
 		return nil, ErrEmptyPassword
 	}
 	options, err := options.complete()

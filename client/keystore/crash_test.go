@@ -35,7 +35,7 @@ var scenarios = []scenario{
 		mustWrite(t, dir, layout, keys)
 		name := prysmAccounts
 		if layout != Prysm {
-			name = schemes[layout].keystorePath(keys[1].Secret.PublicKey())
+			name = pathsByLayout[layout].keystorePath(keys[1].Secret.PublicKey())
 		}
 		require.NoError(t, os.Remove(filepath.Join(dir, name)))
 	}},

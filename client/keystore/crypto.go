@@ -50,10 +50,10 @@ type encryptionKey struct {
 // newEncryptionKey derives a key with a new salt, and draws the random values for the n files that it may encrypt. If n is
 // more than 1, each plaintext must be one secret key. The caller zeroes the key.
 func newEncryptionKey(password Password, kdf kdfModule, random io.Reader, n int) (encryptionKey, []randomness, error) {
-	if password.given() && password.empty() {
+	if password.isSet() && password.empty() {
 		return encryptionKey{}, nil, ErrEmptyPassword
 	}
-	salt, drawn, err := draw(random, n)
+	salt, drawn, err := drawRandomness(random, n)
 	if err != nil {
 		return encryptionKey{}, nil, err
 	}
@@ -68,7 +68,7 @@ func (k encryptionKey) zero() { clear(k.derived) }
 
 // encrypt returns a keystore without a public key and a path.
 func (k encryptionKey) encrypt(plaintext []byte, drawn randomness) (Keystore, error) {
-	ciphertext, err := stream(k.derived, drawn.iv[:], plaintext)
+	ciphertext, err := aesCTR(k.derived, drawn.iv[:], plaintext)
 	if err != nil {
 		return Keystore{}, err
 	}
@@ -112,7 +112,7 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("%w: ciphertext: expected hexadecimal digits", ErrKeystore)
 	}
-	spellings := password.spellings()
+	spellings := password.encodings()
 	defer textfile.Clear(spellings)
 	for _, spelling := range spellings {
 		key, err := derive(c.KDF, spelling)
@@ -121,7 +121,7 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 		}
 		defer clear(key)
 		if subtle.ConstantTimeCompare(want, checksum(key, ciphertext)) == 1 {
-			return stream(key, iv, ciphertext)
+			return aesCTR(key, iv, ciphertext)
 		}
 	}
 	if password.empty() {
@@ -139,8 +139,8 @@ func checksum(key, ciphertext []byte) []byte {
 	return hash.Sum(nil)
 }
 
-// stream encrypts or decrypts with AES-128 in counter mode.
-func stream(key, iv, in []byte) ([]byte, error) {
+// aesCTR encrypts or decrypts with AES-128 in counter mode.
+func aesCTR(key, iv, in []byte) ([]byte, error) {
 	block, err := aes.NewCipher(key[:16])
 	if err != nil {
 		return nil, fmt.Errorf("set up %s: %w", cipherFunction, err)

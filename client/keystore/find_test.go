@@ -359,7 +359,7 @@ func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 			key, err := k.Crypto.KDF.derive([]byte(spelling))
 			require.NoError(t, err)
 			iv := make([]byte, 16)
-			message, err := stream(key, iv, testKeys(t, 1)[0].Secret.Bytes())
+			message, err := aesCTR(key, iv, testKeys(t, 1)[0].Secret.Bytes())
 			require.NoError(t, err)
 			k.Crypto.Cipher.Params.IV = hex.EncodeToString(iv)
 			k.Crypto.Cipher.Message = hex.EncodeToString(message)
@@ -372,7 +372,7 @@ func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 	}
 	plain, err := ReadPassword(texttest.File(t, "plain\r\n"))
 	require.NoError(t, err)
-	require.Len(t, plain.spellings(), 1, "a wrong password costs one derivation")
+	require.Len(t, plain.encodings(), 1, "a wrong password costs one derivation")
 }
 
 func TestEmptyPasswordEncryptsNothing(t *testing.T) {

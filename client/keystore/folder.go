@@ -90,8 +90,8 @@ func (f *folder) discard() {
 	}
 }
 
-// at returns the full path of a slash-separated name in the folder.
-func (f *folder) at(name string) string { return filepath.Join(f.path, filepath.FromSlash(name)) }
+// pathOf returns the full path of a slash-separated name in the folder.
+func (f *folder) pathOf(name string) string { return filepath.Join(f.path, filepath.FromSlash(name)) }
 
 // entries returns the names in the folder. It omits this package's own files and the file system's lost+found folder.
 func (f *folder) entries() ([]string, error) {

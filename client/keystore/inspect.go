@@ -69,7 +69,7 @@ func (f *folder) requireEmpty(layout Layout) error {
 	if layout.roots() != nil {
 		names = slices.DeleteFunc(names, func(name string) bool {
 			isPrysmData := layout == Prysm && name == PrysmData
-			return isSlashingProtection(f.at(name)) || isPrysmData
+			return isSlashingProtection(f.pathOf(name)) || isPrysmData
 		})
 	}
 	if len(names) > 0 {
@@ -82,11 +82,11 @@ func (f *folder) requireEmpty(layout Layout) error {
 // does not contain.
 func (f *folder) foreignKeys(found folderState) ([]string, error) {
 	var foreign []string
-	look := func(name string, isFile bool) {
+	examine := func(name string, isFile bool) {
 		_, recorded := found.manifest.Files[name]
 		key, named := keyIn(name)
-		strange := named && !found.keys[key] && !slices.Contains(found.manifest.Revoked, key)
-		if !recorded && (strange || (isFile && found.manifest.Layout.looksLikeKeystore(name))) {
+		unlisted := named && !found.keys[key] && !slices.Contains(found.manifest.Revoked, key)
+		if !recorded && (unlisted || (isFile && found.manifest.Layout.looksLikeKeystore(name))) {
 			foreign = append(foreign, name)
 		}
 	}
@@ -94,12 +94,12 @@ func (f *folder) foreignKeys(found folderState) ([]string, error) {
 	if roots == nil {
 		names, err := f.entries()
 		for _, name := range names {
-			look(name, true)
+			examine(name, true)
 		}
 		return foreign, err
 	}
 	for _, root := range roots {
-		err := filepath.WalkDir(f.at(root), func(full string, entry fs.DirEntry, err error) error {
+		err := filepath.WalkDir(f.pathOf(root), func(full string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				if os.IsNotExist(err) {
 					// A missing file counts as damage, which findDamage detects.
@@ -108,7 +108,7 @@ func (f *folder) foreignKeys(found folderState) ([]string, error) {
 				return err
 			}
 			name, err := filepath.Rel(f.path, full)
-			look(filepath.ToSlash(name), !entry.IsDir())
+			examine(filepath.ToSlash(name), !entry.IsDir())
 			return err
 		})
 		if err != nil {
@@ -121,7 +121,7 @@ func (f *folder) foreignKeys(found folderState) ([]string, error) {
 // findDamage compares every file with the manifest.
 func (f *folder) findDamage(found folderState) {
 	for name, want := range found.manifest.Files {
-		if !intact(f.at(name), want) {
+		if !isIntact(f.pathOf(name), want) {
 			found.damaged[name] = true
 			continue
 		}
@@ -133,15 +133,15 @@ func (f *folder) findDamage(found folderState) {
 }
 
 func (f *folder) checkMode(found folderState, name string, want os.FileMode) {
-	if info, err := os.Lstat(f.at(name)); err == nil && info.Mode().Perm() != want {
+	if info, err := os.Lstat(f.pathOf(name)); err == nil && info.Mode().Perm() != want {
 		found.modes[name] = want
 	}
 }
 
 // missing returns the wanted keys whose files are missing or damaged. Every key in the folder must be listed in wanted,
 // options.Ended or options.Revoked. Otherwise the error wraps ErrOtherKeys.
-func (h folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
-	if h.manifest == nil {
+func (s folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
+	if s.manifest == nil {
 		return wanted, nil
 	}
 	requested := map[validator.PublicKey]bool{}
@@ -149,12 +149,12 @@ func (h folderState) missing(layout Layout, wanted []Key, options Options, where
 	for _, key := range wanted {
 		public := key.name()
 		requested[public] = true
-		if !h.keys[public] || h.broken(layout, public) {
+		if !s.keys[public] || s.isDamaged(layout, public) {
 			need = append(need, key)
 		}
 	}
 	var others []string
-	for _, key := range h.manifest.PublicKeys {
+	for _, key := range s.manifest.PublicKeys {
 		if !requested[key] && !slices.Contains(options.Ended, key) && !slices.Contains(options.Revoked, key) {
 			others = append(others, key.String())
 		}
@@ -162,22 +162,22 @@ func (h folderState) missing(layout Layout, wanted []Key, options Options, where
 	if len(others) > 0 {
 		return nil, fmt.Errorf("%w: %s contains %s", ErrOtherKeys, where, shortList(others))
 	}
-	if layout == Prysm && (len(need) > 0 || len(h.ofManifest(options.Revoked)) > 0) {
+	if layout == Prysm && (len(need) > 0 || len(s.ofManifest(options.Revoked)) > 0) {
 		// Prysm's wallet holds all keys in one file, so all are written again.
 		return wanted, nil
 	}
 	return need, nil
 }
 
-// broken reports whether a file of this key is damaged.
-func (h folderState) broken(layout Layout, key validator.PublicKey) bool {
+// isDamaged reports whether a file of this key is damaged.
+func (s folderState) isDamaged(layout Layout, key validator.PublicKey) bool {
 	if layout == Prysm {
-		return len(h.damaged) > 0
+		return len(s.damaged) > 0
 	}
-	names := []string{schemes[layout].keystorePath(key), schemes[layout].passwordPath(key)}
+	names := []string{pathsByLayout[layout].keystorePath(key), pathsByLayout[layout].passwordPath(key)}
 	return slices.ContainsFunc(names, func(name string) bool {
-		_, recorded := h.manifest.Files[name]
-		return h.damaged[name] || !recorded
+		_, recorded := s.manifest.Files[name]
+		return s.damaged[name] || !recorded
 	})
 }
 

@@ -42,29 +42,29 @@ func ParseLayout(name string) (Layout, error) {
 	return "", fmt.Errorf("unknown layout %q: choose one of %s", name, strings.Join(names, ", "))
 }
 
-// scheme describes the paths of a layout that has one keystore per key. The paths use slashes and are relative to the destination.
-type scheme struct {
+// layoutPaths describes the paths of a layout that has one keystore per key. The paths use slashes and are relative to the destination.
+type layoutPaths struct {
 	// A keystore's path is <folder>/<public key>/<file>, or <folder>/<public key><file> if flat is set.
 	folder, file    string
 	secrets, suffix string
 	flat            bool
 }
 
-var schemes = map[Layout]scheme{
+var pathsByLayout = map[Layout]layoutPaths{
 	Lighthouse: {folder: "validators", file: "voting-keystore.json", secrets: "secrets"},
 	Lodestar:   {folder: "keystores", file: "voting-keystore.json", secrets: "secrets"},
 	Nimbus:     {folder: "validators", file: "keystore.json", secrets: "secrets"},
 	Teku:       {folder: ".", file: ".json", secrets: ".", suffix: ".txt", flat: true},
 }
 
-func (s scheme) keystorePath(key validator.PublicKey) string {
+func (s layoutPaths) keystorePath(key validator.PublicKey) string {
 	if s.flat {
 		return path.Join(s.folder, key.String()+s.file)
 	}
 	return path.Join(s.folder, key.String(), s.file)
 }
 
-func (s scheme) passwordPath(key validator.PublicKey) string {
+func (s layoutPaths) passwordPath(key validator.PublicKey) string {
 	return path.Join(s.secrets, key.String()+s.suffix)
 }
 
@@ -74,7 +74,7 @@ func (l Layout) roots() []string {
 	if l == Prysm {
 		return []string{prysmPassword, prysmWallet}
 	}
-	if s := schemes[l]; !s.flat {
+	if s := pathsByLayout[l]; !s.flat {
 		return []string{s.secrets, s.folder}
 	}
 	return nil
@@ -86,7 +86,7 @@ func (l Layout) isPassword(name string) bool {
 	if l == Prysm {
 		return name == prysmPassword
 	}
-	s := schemes[l]
+	s := pathsByLayout[l]
 	if s.flat {
 		return strings.HasSuffix(name, s.suffix)
 	}
@@ -113,6 +113,6 @@ func (l Layout) looksLikeKeystore(name string) bool {
 	if l == Prysm {
 		return base == path.Base(prysmAccounts)
 	}
-	return base == schemes[l].file || (strings.HasPrefix(base, "keystore") && strings.HasSuffix(base, ".json")) ||
-		(schemes[l].flat && strings.HasSuffix(base, ".json"))
+	return base == pathsByLayout[l].file || (strings.HasPrefix(base, "keystore") && strings.HasSuffix(base, ".json")) ||
+		(pathsByLayout[l].flat && strings.HasSuffix(base, ".json"))
 }

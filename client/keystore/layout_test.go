@@ -114,7 +114,7 @@ func TestPasswordFilesHaveNoLineEnd(t *testing.T) {
 		require.NoError(t, err)
 		name := prysmPassword
 		if layout != Prysm {
-			name = schemes[layout].passwordPath(keys[0].Secret.PublicKey())
+			name = pathsByLayout[layout].passwordPath(keys[0].Secret.PublicKey())
 		}
 		raw, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)

@@ -67,8 +67,8 @@ func digest(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// intact reports whether this is a regular file with this digest.
-func intact(path, want string) bool {
+// isIntact reports whether this is a regular file with this digest.
+func isIntact(path, want string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFileSize {
 		return false

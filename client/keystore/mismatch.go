@@ -24,7 +24,7 @@ func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword boo
 	for name := range m.Files {
 		full := filepath.Join(dir, filepath.FromSlash(name))
 		switch {
-		case m.Layout.isPassword(name) && password.given():
+		case m.Layout.isPassword(name) && password.isSet():
 			var same bool
 			same, err = hasPassword(full, password)
 			otherPassword = otherPassword || !same

@@ -94,7 +94,7 @@ func (f Found) open(common Password, derive deriveFunc) ([]Entry, error) {
 	}
 	// failure is the error for the first password that was tried, because that password was the most likely to be correct.
 	var failure error
-	if common.given() {
+	if common.isSet() {
 		keys, err := f.decrypt(text, common, derive)
 		if !errors.Is(err, ErrPassword) {
 			return keys, err
@@ -114,7 +114,7 @@ func (f Found) open(common Password, derive deriveFunc) ([]Entry, error) {
 func (f Found) passwords(common Password) []finder.Source {
 	all := slices.Concat(f.key.Configured, f.key.Nearby)
 	switch {
-	case common.given():
+	case common.isSet():
 		return f.key.Configured
 	case f.PasswordFile == "":
 		return nil

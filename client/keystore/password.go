@@ -109,7 +109,7 @@ func (p Password) Zero() {
 	}
 }
 
-func (p Password) given() bool { return p.text.Reveal() != nil }
+func (p Password) isSet() bool { return p.text.Reveal() != nil }
 
 func (p Password) empty() bool {
 	text := p.normalized()
@@ -139,10 +139,10 @@ func normalize(text []byte) []byte {
 // maxPasswordLines bounds how many lines of a password file are tried as separate passwords.
 const maxPasswordLines = 8
 
-// spellings returns the distinct byte strings that different programs pass to the key derivation for this password. The form
+// encodings returns the distinct byte strings that different programs pass to the key derivation for this password. The form
 // that EIP-2335 specifies comes first. All have to be tried, because a keystore does not record which form was used. A plain
 // ASCII password has only one spelling. The caller must clear the result.
-func (p Password) spellings() [][]byte {
+func (p Password) encodings() [][]byte {
 	all := [][]byte{p.normalized()}
 	add := func(spelling []byte) {
 		if slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, spelling) }) {

@@ -102,8 +102,8 @@ func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
 		ours[key.name()] = true
 	}
 	var secrets []*validator.SecretKey
-	raw, err := textfile.ReadUpTo(f.at(prysmAccounts), maxFileSize)
-	if password, unreadable := readPassword(f.at(prysmPassword)); err == nil && unreadable == nil {
+	raw, err := textfile.ReadUpTo(f.pathOf(prysmAccounts), maxFileSize)
+	if password, unreadable := readPassword(f.pathOf(prysmPassword)); err == nil && unreadable == nil {
 		secrets, _ = decryptPrysm(raw, password)
 		password.Zero()
 	}
@@ -116,7 +116,7 @@ func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
 	}
 	if len(foreign) > 0 {
 		return fmt.Errorf("%w: %s contains keys of other programs: %s: move them to another wallet",
-			ErrOccupied, f.at(prysmAccounts), shortList(foreign))
+			ErrOccupied, f.pathOf(prysmAccounts), shortList(foreign))
 	}
 	return nil
 }

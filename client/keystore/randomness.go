@@ -20,13 +20,13 @@ type randomness struct {
 	uuid uuid.UUID
 }
 
-// draw returns one salt in hexadecimal, and the random values of n keystores that share it.
-func draw(random io.Reader, n int) (salt string, drawn []randomness, err error) {
+// drawRandomness returns one salt in hexadecimal, and the random values of n keystores that share it.
+func drawRandomness(random io.Reader, n int) (salt string, drawn []randomness, err error) {
 	var raw [32]byte
 	_, err = io.ReadFull(random, raw[:])
 	drawn = make([]randomness, n)
 	for i := 0; i < n && err == nil; i++ {
-		drawn[i], err = drawOne(random)
+		drawn[i], err = drawKeystoreRandomness(random)
 	}
 	if err != nil {
 		return "", nil, fmt.Errorf("draw randomness for a keystore: %w", err)
@@ -37,7 +37,7 @@ func draw(random io.Reader, n int) (salt string, drawn []randomness, err error) 
 	return hex.EncodeToString(raw[:]), drawn, nil
 }
 
-func drawOne(random io.Reader) (drawn randomness, err error) {
+func drawKeystoreRandomness(random io.Reader) (drawn randomness, err error) {
 	if _, err := io.ReadFull(random, drawn.iv[:]); err != nil {
 		return randomness{}, err
 	}

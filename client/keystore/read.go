@@ -49,7 +49,7 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	entries := make([]Entry, len(m.PublicKeys))
 	err = parallel(ctx, len(entries), options, func(i int) error {
 		var err error
-		entries[i], err = readEntry(dir, schemes[m.Layout], m.PublicKeys[i], derived.derive)
+		entries[i], err = readEntry(dir, pathsByLayout[m.Layout], m.PublicKeys[i], derived.derive)
 		return err
 	})
 	if err != nil {
@@ -58,7 +58,7 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	return entries, nil
 }
 
-func readEntry(dir string, s scheme, key validator.PublicKey, derive deriveFunc) (Entry, error) {
+func readEntry(dir string, s layoutPaths, key validator.PublicKey, derive deriveFunc) (Entry, error) {
 	name := filepath.Join(dir, filepath.FromSlash(s.keystorePath(key)))
 	raw, err := os.ReadFile(name)
 	if err != nil {

@@ -15,22 +15,22 @@ import (
 )
 
 // ofManifest returns those of the given keys that the manifest lists.
-func (h folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
+func (s folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
 	var listed []validator.PublicKey
 	for _, key := range keys {
-		if h.keys[key] && !slices.Contains(listed, key) {
+		if s.keys[key] && !slices.Contains(listed, key) {
 			listed = append(listed, key)
 		}
 	}
 	return listed
 }
 
-// staying returns which keys of exited validators remain in the folder. None remain if Prysm's wallet is rewritten.
-func (h folderState) staying(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
+// exitedKeysToKeep returns which keys of exited validators remain in the folder. None remain if Prysm's wallet is rewritten.
+func (s folderState) exitedKeysToKeep(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
 	if layout == Prysm && written {
 		return nil
 	}
-	return h.ofManifest(ended)
+	return s.ofManifest(ended)
 }
 
 // removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in between, the next run
@@ -44,7 +44,7 @@ func (f *folder) removeRevoked(
 		next.Files[name] = sum
 	}
 	for _, key := range revoked {
-		for _, name := range []string{schemes[layout].keystorePath(key), schemes[layout].passwordPath(key)} {
+		for _, name := range []string{pathsByLayout[layout].keystorePath(key), pathsByLayout[layout].passwordPath(key)} {
 			if err := f.removeFile(name); err != nil {
 				return fmt.Errorf("remove key %s: %w", key, err)
 			}
@@ -67,17 +67,17 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 	if found.manifest == nil {
 		return false, nil
 	}
-	gone := map[validator.PublicKey]bool{}
+	removed := map[validator.PublicKey]bool{}
 	for _, key := range slices.Concat(found.manifest.Revoked, ended) {
-		if !found.keys[key] || found.broken(Lighthouse, key) {
-			gone[key] = true
+		if !found.keys[key] || found.isDamaged(Lighthouse, key) {
+			removed[key] = true
 		}
 	}
 	// Keep the entries of all keys that are being written now, even if an earlier run treated them as retired.
 	for _, key := range wanted {
-		delete(gone, key.name())
+		delete(removed, key.name())
 	}
-	if len(gone) == 0 {
+	if len(removed) == 0 {
 		return false, nil
 	}
 	file, all, err := clientconfig.ReadDefinitions(f.path)
@@ -86,7 +86,7 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 	}
 	file.Root.Content = nil
 	for _, d := range all {
-		if !gone[d.PublicKey] {
+		if !removed[d.PublicKey] {
 			file.Root.Content = append(file.Root.Content, d.Node)
 		}
 	}
@@ -95,7 +95,7 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 	}
 	data, err := file.Encode()
 	if err == nil {
-		err = atomicfile.Write(f.at(clientconfig.DefinitionsFile), data)
+		err = atomicfile.Write(f.pathOf(clientconfig.DefinitionsFile), data)
 	}
 	if err != nil {
 		return false, fmt.Errorf("remove retired keys from Lighthouse's validators: %w", err)
@@ -106,7 +106,7 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 // removeFile removes a file and syncs the change. It also removes the file's folder if the folder is named after a key and
 // is now empty.
 func (f *folder) removeFile(name string) error {
-	if err := f.disk.remove(f.at(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := f.disk.remove(f.pathOf(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	above := path.Dir(name)
@@ -116,14 +116,14 @@ func (f *folder) removeFile(name string) error {
 	if err := f.syncIfExists(above); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(f.at(above))
+	entries, err := os.ReadDir(f.pathOf(above))
 	hasOtherFiles := err == nil && len(entries) > 0
 	if errors.Is(err, os.ErrNotExist) || hasOtherFiles {
 		// The folder was already removed, or contains other files of a validator client.
 		return nil
 	}
 	if err == nil {
-		err = f.disk.remove(f.at(above))
+		err = f.disk.remove(f.pathOf(above))
 	}
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (f *folder) removeFile(name string) error {
 }
 
 func (f *folder) syncIfExists(name string) error {
-	if err := f.disk.syncFolder(f.at(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := f.disk.syncFolder(f.pathOf(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

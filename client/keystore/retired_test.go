@@ -79,9 +79,9 @@ func TestRevokedKeysAreRemoved(t *testing.T) {
 		dir := t.TempDir()
 		keys := testKeys(t, 4)
 		mustWrite(t, dir, layout, keys[:2])
-		gone := keys[0].Secret.PublicKey()
-		if layout != Prysm && !schemes[layout].flat { // what a validator client keeps beside a key
-			put(t, filepath.Join(dir, filepath.Dir(schemes[layout].keystorePath(gone)), "some.lock"), "")
+		removedKey := keys[0].Secret.PublicKey()
+		if layout != Prysm && !pathsByLayout[layout].flat { // what a validator client keeps beside a key
+			put(t, filepath.Join(dir, filepath.Dir(pathsByLayout[layout].keystorePath(removedKey)), "some.lock"), "")
 		}
 		result, err := Write(t.Context(), dir, layout, keys[1:3], revoked(keys[0], keys[0], keys[3]))
 		require.NoError(t, err)
@@ -89,14 +89,14 @@ func TestRevokedKeysAreRemoved(t *testing.T) {
 		requireListed(t, dir, layout, keys[1:3]...)
 		requireHolds(t, dir, keys[1:3])
 		if layout != Prysm {
-			require.NoFileExists(t, filepath.Join(dir, schemes[layout].keystorePath(gone)))
-			require.NoFileExists(t, filepath.Join(dir, schemes[layout].passwordPath(gone)))
+			require.NoFileExists(t, filepath.Join(dir, pathsByLayout[layout].keystorePath(removedKey)))
+			require.NoFileExists(t, filepath.Join(dir, pathsByLayout[layout].passwordPath(removedKey)))
 		}
 		result, err = Write(t.Context(), dir, layout, keys[1:3], cheapOptions())
 		require.NoError(t, err, "Options.Revoked is not needed again")
 		require.Equal(t, Result{Kept: 2}, result)
 		if layout != Prysm {
-			put(t, filepath.Join(dir, schemes[layout].keystorePath(gone)), "{}")
+			put(t, filepath.Join(dir, pathsByLayout[layout].keystorePath(removedKey)), "{}")
 			_, err = Check(dir, layout)
 			require.ErrorIs(t, err, ErrOccupied, "a revoked key that was put back")
 		}
@@ -110,7 +110,7 @@ func TestRevokedFolderOfAKeyIsRemovedIfEmpty(t *testing.T) {
 	mustWrite(t, dir, Lighthouse, keys)
 	_, err := Write(t.Context(), dir, Lighthouse, keys[1:], revoked(keys[0]))
 	require.NoError(t, err)
-	require.NoDirExists(t, filepath.Join(dir, filepath.Dir(schemes[Lighthouse].keystorePath(keys[0].Secret.PublicKey()))))
+	require.NoDirExists(t, filepath.Join(dir, filepath.Dir(pathsByLayout[Lighthouse].keystorePath(keys[0].Secret.PublicKey()))))
 }
 
 // Removal fails, or the process is killed, at every step: other keys do not change, and the next run

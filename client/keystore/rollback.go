@@ -19,12 +19,12 @@ func (f *folder) rollBack(stage string) error {
 	}
 	// The staged manifest serves as the journal. If it cannot be read, the run ended before it moved any file, so there is
 	// nothing to undo.
-	if journal, err := readManifest(f.at(stage)); err == nil && journal != nil {
+	if journal, err := readManifest(f.pathOf(stage)); err == nil && journal != nil {
 		if err := f.removeMoved(journal, present); err != nil {
 			return err
 		}
 	}
-	return f.removeTree(f.at(stage))
+	return f.removeTree(f.pathOf(stage))
 }
 
 // removeMoved removes the files that an unfinished run moved into place, and any folders that this leaves empty. Those files
@@ -38,8 +38,8 @@ func (f *folder) removeMoved(journal, present *manifest) error {
 		for above := path.Dir(name); above != "."; above = path.Dir(above) {
 			folders[above] = true
 		}
-		if intact(f.at(name), sum) {
-			if err := f.disk.remove(f.at(name)); err != nil {
+		if isIntact(f.pathOf(name), sum) {
+			if err := f.disk.remove(f.pathOf(name)); err != nil {
 				return err
 			}
 		}
@@ -50,11 +50,11 @@ func (f *folder) removeMoved(journal, present *manifest) error {
 	}
 	slices.SortFunc(deepest, func(a, b string) int { return len(b) - len(a) })
 	for _, name := range deepest {
-		if entries, err := os.ReadDir(f.at(name)); err != nil || len(entries) > 0 {
+		if entries, err := os.ReadDir(f.pathOf(name)); err != nil || len(entries) > 0 {
 			// The folder was already removed, or is not empty.
 			continue
 		}
-		if err := f.disk.remove(f.at(name)); err != nil {
+		if err := f.disk.remove(f.pathOf(name)); err != nil {
 			return err
 		}
 	}

@@ -227,11 +227,11 @@ func TestOpenAllReportsProgressAndStops(t *testing.T) {
 		keystoreFile(t, filepath.Join(dir, string(rune('a'+i))+".json"), key, "p")
 	}
 	found, _ := search(t, dir)
-	var told []int
-	_, err := OpenAll(t.Context(), found, testPassword(t, "p"), Options{Progress: func(done int) { told = append(told, done) }})
+	var reported []int
+	_, err := OpenAll(t.Context(), found, testPassword(t, "p"), Options{Progress: func(done int) { reported = append(reported, done) }})
 	require.NoError(t, err)
-	require.Len(t, told, 20)
-	require.True(t, slices.IsSorted(told))
+	require.Len(t, reported, 20)
+	require.True(t, slices.IsSorted(reported))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	opened, err := OpenAll(ctx, found, testPassword(t, "p"), Options{Workers: 1, Progress: func(int) { cancel() }})

@@ -26,26 +26,26 @@ func newStageName(random io.Reader) (string, error) {
 // stage creates the staging folder, and writes and syncs the files in it. It then writes the new manifest there, which tells a
 // rollback which files to remove.
 func (f *folder) stage(stage string, files []file, next []byte) error {
-	if err := f.disk.mkdir(f.at(stage)); err != nil {
+	if err := f.disk.mkdir(f.pathOf(stage)); err != nil {
 		return err
 	}
-	folders := map[string]bool{f.at(stage): true}
+	folders := map[string]bool{f.pathOf(stage): true}
 	for _, file := range files {
-		if err := f.stageFolders(f.at(path.Join(stage, path.Dir(file.name))), folders); err != nil {
+		if err := f.stageFolders(f.pathOf(path.Join(stage, path.Dir(file.name))), folders); err != nil {
 			return err
 		}
 	}
-	err := diskwork.Each(files, func(one file) error { return f.disk.writeFile(f.at(path.Join(stage, one.name)), one.data) })
+	err := diskwork.Each(files, func(one file) error { return f.disk.writeFile(f.pathOf(path.Join(stage, one.name)), one.data) })
 	if err != nil {
 		return err
 	}
 	if err := f.syncFolders(folders); err != nil {
 		return err
 	}
-	if err := f.disk.writeFile(f.at(path.Join(stage, ManifestFile)), next); err != nil {
+	if err := f.disk.writeFile(f.pathOf(path.Join(stage, ManifestFile)), next); err != nil {
 		return err
 	}
-	if err := f.disk.syncFolder(f.at(stage)); err != nil {
+	if err := f.disk.syncFolder(f.pathOf(stage)); err != nil {
 		return err
 	}
 	return f.disk.syncFolder(f.path)
@@ -70,7 +70,7 @@ func (f *folder) syncFolders(paths map[string]bool) error {
 // publish moves the staged files into place: first the passwords, then the keystores. After syncing these, it moves the
 // manifest, which marks the folder as complete.
 func (f *folder) publish(stage string, layout Layout) error {
-	entries, err := os.ReadDir(f.at(stage))
+	entries, err := os.ReadDir(f.pathOf(stage))
 	if err != nil {
 		return err
 	}
@@ -80,23 +80,23 @@ func (f *folder) publish(stage string, layout Layout) error {
 			names = append(names, entry.Name())
 		}
 	}
-	slices.SortStableFunc(names, func(a, b string) int { return rank(layout, a) - rank(layout, b) })
+	slices.SortStableFunc(names, func(a, b string) int { return publishOrder(layout, a) - publishOrder(layout, b) })
 	changed := map[string]bool{f.path: true}
 	for _, name := range names {
-		if err := f.merge(f.at(path.Join(stage, name)), f.at(name), changed); err != nil {
+		if err := f.merge(f.pathOf(path.Join(stage, name)), f.pathOf(name), changed); err != nil {
 			return err
 		}
 	}
 	if err := f.syncFolders(changed); err != nil {
 		return err
 	}
-	if err := f.disk.rename(f.at(path.Join(stage, ManifestFile)), f.at(ManifestFile)); err != nil {
+	if err := f.disk.rename(f.pathOf(path.Join(stage, ManifestFile)), f.pathOf(ManifestFile)); err != nil {
 		return err
 	}
 	return f.disk.syncFolder(f.path)
 }
 
-func rank(layout Layout, name string) int {
+func publishOrder(layout Layout, name string) int {
 	if layout.isPassword(name) {
 		return 0
 	}

@@ -33,7 +33,7 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return Result{}, err
 	}
-	keys, err := sorted(keys)
+	keys, err := sortedByPublicKey(keys)
 	if err != nil {
 		return Result{}, err
 	}
@@ -74,8 +74,8 @@ func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	return found.manifest.PublicKeys, nil
 }
 
-// sorted returns a copy of keys that is sorted by public key. An empty list and duplicate keys are errors.
-func sorted(keys []Key) ([]Key, error) {
+// sortedByPublicKey returns a copy of keys that is sorted by public key. An empty list and duplicate keys are errors.
+func sortedByPublicKey(keys []Key) ([]Key, error) {
 	if len(keys) == 0 {
 		return nil, errors.New("no keys to write")
 	}
@@ -130,11 +130,11 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 		}
 	}
 	for name, mode := range found.modes {
-		if err := f.disk.chmod(f.at(name), mode); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return Result{}, fmt.Errorf("correct the mode of %s: %w", f.at(name), err)
+		if err := f.disk.chmod(f.pathOf(name), mode); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return Result{}, fmt.Errorf("correct the mode of %s: %w", f.pathOf(name), err)
 		}
 	}
-	ended := found.staying(layout, options.Ended, len(need) > 0)
+	ended := found.exitedKeysToKeep(layout, options.Ended, len(need) > 0)
 	repaired := pruned || len(found.modes) > 0
 	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked), Repaired: repaired}, nil
 }
@@ -184,7 +184,7 @@ func nextManifest(layout Layout, keys []Key, files []file, found folderState, op
 			next.Files[name] = sum
 		}
 		next.Revoked = found.manifest.Revoked
-		next.PublicKeys = found.staying(layout, options.Ended, true)
+		next.PublicKeys = found.exitedKeysToKeep(layout, options.Ended, true)
 	}
 	for _, file := range files {
 		next.Files[file.name] = digest(file.data)
@@ -215,8 +215,8 @@ func (f *folder) render(ctx context.Context, layout Layout, need []Key, found fo
 		}
 		public := key.name()
 		files = append(files,
-			file{name: schemes[layout].passwordPath(public), data: options.Password.Reveal()},
-			file{name: schemes[layout].keystorePath(public), data: encoded})
+			file{name: pathsByLayout[layout].passwordPath(public), data: options.Password.Reveal()},
+			file{name: pathsByLayout[layout].keystorePath(public), data: encoded})
 	}
 	return files, nil
 }
@@ -227,7 +227,7 @@ func (f *folder) renderPrysm(ctx context.Context, keys []Key, found folderState,
 	var files []file
 	var err error
 	if found.manifest != nil && !found.damaged[prysmPassword] {
-		options.Password, err = readPassword(f.at(prysmPassword))
+		options.Password, err = readPassword(f.pathOf(prysmPassword))
 	} else {
 		options, err = options.withPassword()
 		files = append(files, file{name: prysmPassword, data: options.Password.Reveal()})

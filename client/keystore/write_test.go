@@ -168,7 +168,7 @@ func TestForeignKeysInEveryLayout(t *testing.T) {
 		mustWrite(t, dir, layout, keys[:2])
 		name := "wallet/direct/accounts/old/all-accounts.keystore.json"
 		if layout != Prysm {
-			name = schemes[layout].keystorePath(keys[2].Secret.PublicKey())
+			name = pathsByLayout[layout].keystorePath(keys[2].Secret.PublicKey())
 		}
 		put(t, filepath.Join(dir, name), "{}")
 		before := contents(t, dir)
@@ -209,7 +209,7 @@ func TestDamagedFilesAreReplaced(t *testing.T) {
 				requireHolds(t, dir, keys)
 				requireGolden(t, dir, layout, keys)
 				if what != "folder" && layout != Prysm && what != "group" {
-					untouched := schemes[layout].keystorePath(other)
+					untouched := pathsByLayout[layout].keystorePath(other)
 					require.Equal(t, before[untouched], contents(t, dir)[untouched], "the other key was all right")
 				}
 			}
@@ -352,8 +352,8 @@ func TestReadErrors(t *testing.T) {
 		passwords := prysmPassword
 		keystore := prysmAccounts
 		if layout != Prysm {
-			passwords = schemes[layout].passwordPath(keys[0].Secret.PublicKey())
-			keystore = schemes[layout].keystorePath(keys[0].Secret.PublicKey())
+			passwords = pathsByLayout[layout].passwordPath(keys[0].Secret.PublicKey())
+			keystore = pathsByLayout[layout].keystorePath(keys[0].Secret.PublicKey())
 		}
 		put(t, filepath.Join(dir, passwords), "wrong")
 		_, err = Read(t.Context(), dir)

@@ -14,10 +14,10 @@ import (
 // A merge owns the address, the credentials and the links between its entries. Everything else in them is the person's. Some fields
 // can come from either side, so each entry records what the last merge has received, and a different value is her choice.
 
-// receivedExtension is the name of the kubeconfig extension that stores a [received].
+// receivedExtension is the name of the kubeconfig extension that stores a [receivedValues].
 const receivedExtension = "keysteward.io/received"
 
-type received struct {
+type receivedValues struct {
 	Namespace       string                           `json:"namespace,omitempty"`
 	TLSServerName   string                           `json:"tlsServerName,omitempty"`
 	HasCA           bool                             `json:"hasCA,omitempty"`
@@ -26,8 +26,8 @@ type received struct {
 }
 
 // receivedOf returns the assumed values for an entry without a record, as versions before 0.9.0 wrote them.
-func receivedOf(extensions map[string]runtime.Object, assumed received) received {
-	var found received
+func receivedOf(extensions map[string]runtime.Object, assumed receivedValues) receivedValues {
+	var found receivedValues
 	unknown, ok := extensions[receivedExtension].(*runtime.Unknown)
 	if !ok || json.Unmarshal(unknown.Raw, &found) != nil {
 		return assumed
@@ -35,8 +35,8 @@ func receivedOf(extensions map[string]runtime.Object, assumed received) received
 	return found
 }
 
-// joinedWith returns the extensions of a merged entry.
-func (r received) joinedWith(old, fresh map[string]runtime.Object) map[string]runtime.Object {
+// mergeExtensions returns the extensions of a merged entry.
+func (r receivedValues) mergeExtensions(old, fresh map[string]runtime.Object) map[string]runtime.Object {
 	all := map[string]runtime.Object{}
 	maps.Copy(all, old)
 	maps.Copy(all, fresh)
@@ -44,8 +44,8 @@ func (r received) joinedWith(old, fresh map[string]runtime.Object) map[string]ru
 	return all
 }
 
-// choose returns the person's value if she has changed the received one.
-func choose[T ~string](present, before, fresh T) T {
+// keepUserChange returns the person's value if she has changed the received one.
+func keepUserChange[T ~string](present, before, fresh T) T {
 	if present == before {
 		return fresh
 	}
@@ -56,25 +56,25 @@ func choose[T ~string](present, before, fresh T) T {
 
 func mergedContext(old, fresh *clientcmdapi.Context) *clientcmdapi.Context {
 	merged := cmp.Or(old, fresh).DeepCopy()
-	now := received{Namespace: fresh.Namespace}
+	now := receivedValues{Namespace: fresh.Namespace}
 	before := receivedOf(merged.Extensions, now)
 	merged.Cluster = fresh.Cluster
 	merged.AuthInfo = fresh.AuthInfo
-	merged.Namespace = choose(merged.Namespace, before.Namespace, fresh.Namespace)
-	merged.Extensions = now.joinedWith(merged.Extensions, fresh.Extensions)
+	merged.Namespace = keepUserChange(merged.Namespace, before.Namespace, fresh.Namespace)
+	merged.Extensions = now.mergeExtensions(merged.Extensions, fresh.Extensions)
 	return merged
 }
 
 func mergedCluster(old, fresh *clientcmdapi.Cluster) *clientcmdapi.Cluster {
 	merged := cmp.Or(old, fresh).DeepCopy()
-	now := received{TLSServerName: fresh.TLSServerName, HasCA: len(fresh.CertificateAuthorityData) > 0}
-	assumed := received{HasCA: true}
+	now := receivedValues{TLSServerName: fresh.TLSServerName, HasCA: len(fresh.CertificateAuthorityData) > 0}
+	assumed := receivedValues{HasCA: true}
 	if merged.Server != fresh.Server || fresh.TLSServerName != "" {
 		assumed.TLSServerName = merged.TLSServerName
 	}
 	before := receivedOf(merged.Extensions, assumed)
 	merged.Server = fresh.Server
-	merged.TLSServerName = choose(merged.TLSServerName, before.TLSServerName, fresh.TLSServerName)
+	merged.TLSServerName = keepUserChange(merged.TLSServerName, before.TLSServerName, fresh.TLSServerName)
 	if now.HasCA || before.HasCA {
 		merged.CertificateAuthorityData = fresh.CertificateAuthorityData
 	}
@@ -82,7 +82,7 @@ func mergedCluster(old, fresh *clientcmdapi.Cluster) *clientcmdapi.Cluster {
 		merged.CertificateAuthority = ""
 		merged.InsecureSkipTLSVerify = false
 	}
-	merged.Extensions = now.joinedWith(merged.Extensions, fresh.Extensions)
+	merged.Extensions = now.mergeExtensions(merged.Extensions, fresh.Extensions)
 	return merged
 }
 
@@ -96,15 +96,15 @@ func mergedUser(old, fresh *clientcmdapi.AuthInfo) *clientcmdapi.AuthInfo {
 	if old != fresh && old.Exec != nil && merged.Exec != nil {
 		keepPluginSettings(merged.Exec, old.Exec, receivedOf(old.Extensions, receivedPlugin(old.Exec)))
 	}
-	merged.Extensions = receivedPlugin(fresh.Exec).joinedWith(old.Extensions, fresh.Extensions)
+	merged.Extensions = receivedPlugin(fresh.Exec).mergeExtensions(old.Extensions, fresh.Extensions)
 	return merged
 }
 
-func receivedPlugin(plugin *clientcmdapi.ExecConfig) received {
+func receivedPlugin(plugin *clientcmdapi.ExecConfig) receivedValues {
 	if plugin == nil {
-		return received{}
+		return receivedValues{}
 	}
-	return received{Command: plugin.Command, InteractiveMode: plugin.InteractiveMode}
+	return receivedValues{Command: plugin.Command, InteractiveMode: plugin.InteractiveMode}
 }
 
 const pluginVerb = "credential"
@@ -115,7 +115,7 @@ var (
 	pluginVariables = []string{"KEYSTEWARD_USER_TOKEN", "KEYSTEWARD_USER_CA"}
 )
 
-func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
+func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before receivedValues) {
 	verb := slices.Index(old.Args, pluginVerb)
 	if verb < 0 {
 		return // This is another program.
@@ -125,7 +125,7 @@ func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before received) {
 		merged.Command = old.Command
 		merged.Args = slices.Concat(old.Args[:verb], merged.Args)
 	}
-	merged.InteractiveMode = choose(old.InteractiveMode, before.InteractiveMode, merged.InteractiveMode)
+	merged.InteractiveMode = keepUserChange(old.InteractiveMode, before.InteractiveMode, merged.InteractiveMode)
 	merged.ProvideClusterInfo = old.ProvideClusterInfo
 	for _, variable := range old.Env {
 		isSet := slices.ContainsFunc(merged.Env, func(v clientcmdapi.ExecEnvVar) bool { return v.Name == variable.Name })

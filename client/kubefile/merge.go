@@ -179,6 +179,7 @@ func entries(text []byte, o Options) ([]entry, error) {
 	return list, nil
 }
 
+// file is a kubeconfig file that has been read in order to be changed.
 type file struct {
 	path string
 	// info is nil if the file does not exist.
@@ -188,6 +189,7 @@ type file struct {
 	before []byte
 }
 
+// fileSet has the kubeconfig files in the order in which kubectl reads them.
 type fileSet []*file
 
 func openAll(paths []string) (fileSet, error) {
@@ -235,7 +237,7 @@ func openFile(path string) (*file, error) {
 func (s fileSet) put(e entry, force bool) (taken []string) {
 	var changes []func()
 	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set setter) {
-		at := s.fallback()
+		at := s.defaultFile()
 		ours := false
 		for _, f := range s {
 			extensions, found := has(f.config)
@@ -243,7 +245,7 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 				continue
 			}
 			at = f
-			ours = e.origin.made(extensions)
+			ours = e.origin.isMarkedIn(extensions)
 			if !force && !ours {
 				taken = append(taken, fmt.Sprintf("%s %q of %s", kind, e.name, f.path))
 				return
@@ -305,8 +307,8 @@ func extensionsOf[T any](entry *T, of func(*T) map[string]runtime.Object) map[st
 	return of(entry)
 }
 
-// fallback returns the file to which kubectl adds new entries.
-func (s fileSet) fallback() *file {
+// defaultFile returns the file to which kubectl adds new entries.
+func (s fileSet) defaultFile() *file {
 	for _, f := range s {
 		if f.info != nil {
 			return f
@@ -330,7 +332,7 @@ func (s fileSet) setCurrent(name string) {
 			return
 		}
 	}
-	s.fallback().config.CurrentContext = name
+	s.defaultFile().config.CurrentContext = name
 }
 
 // save writes the files that changed.

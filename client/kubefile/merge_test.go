@@ -185,7 +185,7 @@ func TestMergeChoosesKubectlsFile(t *testing.T) {
 	require.NoFileExists(t, paths[0])
 	require.Equal(t, "alice@eu", load(t, paths[2]).CurrentContext)
 
-	// What is there is changed where it is.
+	// An existing entry is changed in the file that has it.
 	_, err = Merge(t.Context(), []string{paths[2], paths[1]}, fresh(t, "2", "eu"), web)
 	require.NoError(t, err)
 	require.Len(t, load(t, paths[2]).Contexts, 1)

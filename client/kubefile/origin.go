@@ -33,8 +33,8 @@ func asExtension(value any) runtime.Object {
 	return &runtime.Unknown{Raw: text, ContentType: runtime.ContentTypeJSON}
 }
 
-// made reports whether the extensions mark a kubeconfig entry as having the origin o.
-func (o Origin) made(extensions map[string]runtime.Object) bool {
+// isMarkedIn reports whether the extensions mark a kubeconfig entry as having the origin o.
+func (o Origin) isMarkedIn(extensions map[string]runtime.Object) bool {
 	found, ok := originOf(extensions)
 	return ok && found == o
 }

@@ -34,7 +34,7 @@ func RemoveByPlugin(ctx context.Context, paths []string, selects func(args []str
 	return remove(ctx, paths, func(files fileSet) selector {
 		return func(_ string, c *clientcmdapi.Context, origin Origin) bool {
 			user := files.user(c.AuthInfo)
-			runsPlugin := user != nil && user.Exec != nil && origin.made(user.Extensions)
+			runsPlugin := user != nil && user.Exec != nil && origin.isMarkedIn(user.Extensions)
 			return runsPlugin && selects(user.Exec.Args, origin)
 		}
 	})

@@ -4,7 +4,7 @@ package lease
 
 import "time"
 
-var began = time.Now()
+var processStart = time.Now()
 
 // BootTime exists only so that the package compiles. Leases need Linux, and [BootID] fails on other systems.
-func BootTime() time.Duration { return time.Since(began) }
+func BootTime() time.Duration { return time.Since(processStart) }

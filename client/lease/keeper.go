@@ -176,7 +176,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		k.renewAlways(renewals)
+		k.renewLoop(renewals)
 	}()
 	err := k.guard(ctx)
 	stop()
@@ -184,7 +184,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	return err
 }
 
-func (k *Keeper) renewAlways(ctx context.Context) {
+func (k *Keeper) renewLoop(ctx context.Context) {
 	for {
 		t := time.NewTimer(k.renew(ctx))
 		select {

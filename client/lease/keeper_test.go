@@ -64,7 +64,7 @@ func (p *pod) renew(_ context.Context, begin bool) (time.Duration, error) {
 	d, err := f()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if begin && !errors.Is(err, ErrOff) && !errors.Is(err, errAway) {
+	if begin && !errors.Is(err, ErrOff) && !errors.Is(err, errUnreachable) {
 		p.begun = true // also where the answer is lost
 	}
 	if err == nil {
@@ -146,12 +146,12 @@ func (p *pod) keep() (k *Keeper, stop func()) {
 	}
 }
 
-var errAway = errors.New("no server answers")
+var errUnreachable = errors.New("no server answers")
 
 // pass lets fake time pass.
 func pass(d time.Duration) { <-time.After(d) }
 
-func away() (time.Duration, error) { return 0, errAway }
+func unreachable() (time.Duration, error) { return 0, errUnreachable }
 
 func TestRenewedLeaseStaysValid(t *testing.T) {
 	t.Parallel()
@@ -179,7 +179,7 @@ func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
 		p.mu.Lock()
 		p.killed = 0
 		p.mu.Unlock()
-		p.answers(away)
+		p.answers(unreachable)
 		for !p.isKilled() {
 			pass(10 * time.Millisecond)
 		}
@@ -192,7 +192,7 @@ func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
 		p.mu.Unlock()
 		state, _, detail := k.Status()
 		require.Equal(t, Over, state)
-		require.Equal(t, errAway.Error(), detail)
+		require.Equal(t, errUnreachable.Error(), detail)
 
 		pass(10 * time.Second)
 		require.True(t, p.isKilled(), "a restarted process is killed too")
@@ -219,7 +219,7 @@ func TestProcessesAreKilledWhenKeysAreLost(t *testing.T) {
 		p.mu.Lock()
 		require.Less(t, p.clock()-p.killed, 2*time.Second)
 		p.mu.Unlock()
-		p.answers(away)
+		p.answers(unreachable)
 		pass(time.Minute)
 		state, _, _ = k.Status()
 		require.Equal(t, Lost, state, "silence is no better news")
@@ -246,7 +246,7 @@ func TestRestartedKeeperUsesStoredDeadline(t *testing.T) {
 				_, stop := p.keep()
 				pass(time.Minute)
 				stop()
-				p.answers(away)
+				p.answers(unreachable)
 				pass(c.stopped)
 				if c.forgets {
 					p.memory = nil
@@ -281,7 +281,7 @@ func TestWithoutLeasesNothingIsKilled(t *testing.T) {
 		state, _, _ := k.Status()
 		require.Equal(t, Off, state)
 		require.False(t, p.isKilled())
-		p.answers(away)
+		p.answers(unreachable)
 		pass(time.Hour)
 		require.False(t, p.isKilled(), "there is no lease that could run out")
 
@@ -377,7 +377,7 @@ func TestLostAnswerToLeaseStart(t *testing.T) {
 		state, left, _ := k.Status()
 		require.Equal(t, Held, state)
 		require.LessOrEqual(t, left, 150*time.Second)
-		p.answers(away)
+		p.answers(unreachable)
 		p.mu.Lock()
 		p.killed = 0
 		p.mu.Unlock()
@@ -396,7 +396,7 @@ func TestLostKeysStayLostAfterRestart(t *testing.T) {
 		p.answers(func() (time.Duration, error) { return 0, ErrLost })
 		pass(31 * time.Second)
 		stop()
-		p.answers(away)
+		p.answers(unreachable)
 		k, stop := p.keep()
 		defer stop()
 		pass(time.Second)
@@ -412,7 +412,7 @@ func TestDeadlineIncludesSuspension(t *testing.T) {
 		p := newPod(t)
 		require.NoError(t, p.Store(Deadline{time.Hour + 150*time.Second, time.Now().Add(150 * time.Second)}))
 		p.frozen = time.Hour + time.Second
-		p.answer = away
+		p.answer = unreachable
 		k, stop := p.keep()
 		defer stop()
 		pass(2 * time.Minute)

@@ -67,25 +67,26 @@ func (s Shared) Others() ([]Process, error) {
 			continue // The process has already ended.
 		}
 		_, name, _ := strings.Cut(string(stat[:max(0, at)]), "(")
-		others = append(others, other{pid, name})
+		others = append(others, process{pid, name})
 	}
 	return others, nil
 }
 
-type other struct {
+// process is another process of the pod.
+type process struct {
 	pid  int
 	name string
 }
 
-func (o other) Check() error     { return o.signal(0) }
-func (o other) Terminate() error { return o.signal(syscall.SIGTERM) }
-func (o other) Kill() error      { return o.signal(syscall.SIGKILL) }
-func (o other) String() string   { return fmt.Sprintf("%d (%s)", o.pid, o.name) }
+func (p process) Check() error     { return p.signal(0) }
+func (p process) Terminate() error { return p.signal(syscall.SIGTERM) }
+func (p process) Kill() error      { return p.signal(syscall.SIGKILL) }
+func (p process) String() string   { return fmt.Sprintf("%d (%s)", p.pid, p.name) }
 
-func (o other) signal(s syscall.Signal) error {
-	err := kill(o.pid, s)
+func (p process) signal(s syscall.Signal) error {
+	err := kill(p.pid, s)
 	if err == nil || errors.Is(err, syscall.ESRCH) {
 		return nil
 	}
-	return fmt.Errorf("cannot stop process %s, run as the same user: %w", o, err)
+	return fmt.Errorf("cannot stop process %s, run as the same user: %w", p, err)
 }

@@ -50,18 +50,18 @@ func TestShared(t *testing.T) {
 	require.Eventually(t, func() bool {
 		others, err := Shared{Proc: "/proc", Self: os.Getpid()}.Others()
 		require.NoError(t, err)
-		gone := true
+		absent := true
 		for _, p := range others {
-			o, ok := p.(other)
+			o, ok := p.(process)
 			require.True(t, ok)
 			require.NotEqual(t, 1, o.pid)
 			require.NotEqual(t, os.Getpid(), o.pid)
-			gone = gone && o.pid != ended.Process.Pid
+			absent = absent && o.pid != ended.Process.Pid
 			if o.pid == child.Process.Pid && o.name == "sleep" {
 				found = p
 			}
 		}
-		return gone && found != nil
+		return absent && found != nil
 	}, 10*time.Second, 10*time.Millisecond)
 	require.NoError(t, ended.Wait())
 	require.Contains(t, found.String(), "(sleep)")
@@ -70,7 +70,7 @@ func TestShared(t *testing.T) {
 	require.True(t, isExit)
 	status, _ := err.Sys().(syscall.WaitStatus)
 	require.Equal(t, syscall.SIGTERM, status.Signal())
-	require.NoError(t, other{pid: math.MaxInt32}.Kill(), "there is no such process")
+	require.NoError(t, process{pid: math.MaxInt32}.Kill(), "there is no such process")
 }
 
 func TestSharedRejectsHostNamespace(t *testing.T) {

@@ -69,7 +69,7 @@ func InitFolder(path string, domains []string, lifetime time.Duration, now time.
 	for _, name := range []string{"api", "raft"} {
 		for _, file := range []string{f.authorityFile(name, "crt"), f.authorityFile(name, "key")} {
 			if _, err := os.Lstat(file); err == nil {
-				return nil, fmt.Errorf("%w: %s exists, but other files are missing in %s: nothing was changed", ErrFolder, file, f.in("ca"))
+				return nil, fmt.Errorf("%w: %s exists, but other files are missing in %s: nothing was changed", ErrFolder, file, f.pathOf("ca"))
 			}
 		}
 	}
@@ -86,11 +86,11 @@ func InitFolder(path string, domains []string, lifetime time.Duration, now time.
 	return f, err
 }
 
-func (f *Folder) in(elements ...string) string {
+func (f *Folder) pathOf(elements ...string) string {
 	return filepath.Join(append([]string{f.Path}, elements...)...)
 }
 
-func (f *Folder) authorityFile(name, kind string) string { return f.in("ca", name+"."+kind) }
+func (f *Folder) authorityFile(name, kind string) string { return f.pathOf("ca", name+"."+kind) }
 
 func (f *Folder) openAuthority(name string) (*Authority, error) {
 	certificate, err := textfile.ReadPEM(f.authorityFile(name, "crt"))
@@ -126,7 +126,7 @@ func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (s
 			return "", err
 		}
 	}
-	dir := f.in("nodes", n.Name)
+	dir := f.pathOf("nodes", n.Name)
 	api := Request{Name: n.Name, Hosts: append(append([]string(nil), n.Hosts...), apiNames...), Server: true, Lifetime: lifetime}
 	raft := Request{Name: n.Name, Hosts: n.Hosts, Server: true, Client: true, Lifetime: lifetime}
 	for _, made := range []struct {
@@ -147,11 +147,11 @@ func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (s
 // IssueCaller creates or replaces a client certificate. It returns the path of its files
 // without .crt and .key.
 func (f *Folder) IssueCaller(c Caller, lifetime time.Duration) (string, error) {
-	path := f.in("clients", c.Name)
+	path := f.pathOf("clients", c.Name)
 	if err := f.issue(f.API, c.Request(lifetime), path); err != nil {
 		return "", fmt.Errorf("client %s: %w", c.Name, err)
 	}
-	return path, writeFile(f.in("clients", "api-ca.crt"), f.API.PEM())
+	return path, writeFile(f.pathOf("clients", "api-ca.crt"), f.API.PEM())
 }
 
 func (f *Folder) issue(by *Authority, r Request, path string) error {

@@ -65,7 +65,7 @@ func TestNodeCertificates(t *testing.T) {
 	for _, name := range []string{"api", "raft"} {
 		copied, err := os.ReadFile(filepath.Join(dir, name+"-ca.crt"))
 		require.NoError(t, err)
-		original, err := os.ReadFile(f.in("ca", name+".crt"))
+		original, err := os.ReadFile(f.pathOf("ca", name+".crt"))
 		require.NoError(t, err)
 		require.Equal(t, original, copied)
 	}
@@ -240,7 +240,7 @@ func TestInspect(t *testing.T) {
 	require.Equal(t, []string{"n1.example"}, one[0].Hosts)
 	require.Equal(t, []string{"server", "client"}, one[0].Uses)
 	require.Equal(t, "expired", one[0].State)
-	early, err := Inspect(f.in("ca", "api.crt"), time.Now().Add(-2*time.Hour))
+	early, err := Inspect(f.pathOf("ca", "api.crt"), time.Now().Add(-2*time.Hour))
 	require.NoError(t, err)
 	require.Equal(t, "not valid yet", early[0].State)
 	_, err = Inspect(filepath.Join(dir, "raft.key"), time.Now())

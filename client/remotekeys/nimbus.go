@@ -22,9 +22,9 @@ const (
 	nimbusFolder = "validators"
 	nimbusFile   = "remote_keystore.json"
 
-	// importPatience is how long AwaitNimbus waits for the next import. The proxy asks for its keys once a second.
-	importPatience = 15 * time.Second
-	importPoll     = 100 * time.Millisecond
+	// importTimeout is how long AwaitNimbus waits for the next import. The proxy asks for its keys once a second.
+	importTimeout = 15 * time.Second
+	importPoll    = 100 * time.Millisecond
 )
 
 // AwaitNimbus gives the signer proxy time to import new keys into a Nimbus that is running in dir. Call it before [Write]:
@@ -43,7 +43,7 @@ func AwaitNimbus(ctx context.Context, dir string, keys []validator.PublicKey) (l
 		return 0, nil
 	}
 	lastImport := time.Now()
-	for len(missing) > 0 && time.Since(lastImport) < importPatience {
+	for len(missing) > 0 && time.Since(lastImport) < importTimeout {
 		if err := sleep.For(ctx, importPoll); err != nil {
 			return 0, fmt.Errorf("wait for Nimbus to import the new keys: %w", err)
 		}

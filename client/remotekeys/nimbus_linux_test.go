@@ -43,13 +43,13 @@ func TestOnlyARunningNimbusGetsTimeToImport(t *testing.T) {
 
 		lockAsNimbus(t, dir, keys[0])
 		require.NoError(t, Write(dir, keystore.Nimbus, signer, keys[:1]))
-		await(2, importPatience, "no proxy imports the keys")
+		await(2, importTimeout, "no proxy imports the keys")
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		_, err := AwaitNimbus(canceled, dir, keys)
 		require.ErrorIs(t, err, context.Canceled)
 
-		const pause = importPatience - time.Second
+		const pause = importTimeout - time.Second
 		put(t, dir, nimbusPath(keys[2]), "")
 		time.AfterFunc(pause, func() { put(t, dir, nimbusPath(keys[1]), importedByNimbus(keys[1], signer)) })
 		time.AfterFunc(2*pause, func() { put(t, dir, nimbusPath(keys[2]), importedByNimbus(keys[2], signer)) })

@@ -46,7 +46,7 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 }
 
 // askInTurn is ask for the validator client's requests, whose attestations wait while the cluster is overloaded.
-func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	if m.kind != attestationType {
 		return p.ask(ctx, r, body, m)
 	}
@@ -60,7 +60,7 @@ func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m s
 }
 
 // ask repeats a request until a node answers or ctx ends.
-func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	pauses := sleep.Backoff{First: firstPause, Max: maxPause}
 	for {
 		a, err := p.askAll(ctx, r, body, m)
@@ -82,7 +82,7 @@ func (p *Proxy) switchTo(n int64, failures error) {
 	}
 }
 
-func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m summary) (a *answer, err error) {
+func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m requestSummary) (a *answer, err error) {
 	if p.mayBatch.Load() && fitsBatch(r, body, m) {
 		a, err = p.batchers[n].ask(ctx, r, body, m)
 	} else {
@@ -120,7 +120,7 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 		return nil, fmt.Errorf("%s: %w", node.Host, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	p.noteCluster(slices.Index(p.nodes, node), response.Header.Get(wire.ClusterHeader))
+	p.recordCluster(slices.Index(p.nodes, node), response.Header.Get(wire.ClusterHeader))
 	if r.Method == http.MethodPost {
 		p.mayBatch.Store(response.Header.Get(wire.SignerBatchHeader) != "")
 	}

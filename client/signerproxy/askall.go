@@ -15,7 +15,7 @@ type inquiry struct {
 	proxy   *Proxy
 	request *http.Request
 	body    []byte
-	summary summary
+	summary requestSummary
 
 	began time.Time
 	first int64
@@ -39,7 +39,7 @@ type outcome struct {
 }
 
 // askAll makes one inquiry, which begins with the current node. After an error, it can be repeated.
-func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	order := p.clusters.order(p.current.Load())
@@ -59,7 +59,7 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 }
 
 func (q *inquiry) run(ctx context.Context) (*answer, error) {
-	agreed := &q.proxy.agreed
+	agreed := &q.proxy.agreedRefusals
 	for {
 		untilSilent := q.timeUntilSilent()
 		known := q.progress(ctx, untilSilent)
@@ -92,8 +92,8 @@ func (q *inquiry) run(ctx context.Context) (*answer, error) {
 	}
 }
 
-func (q *inquiry) progress(ctx context.Context, untilSilent time.Duration) progress {
-	known := progress{
+func (q *inquiry) progress(ctx context.Context, untilSilent time.Duration) inquiryProgress {
+	known := inquiryProgress{
 		replies:       q.replies,
 		nodes:         len(q.proxy.nodes),
 		unasked:       len(q.unasked),
@@ -103,7 +103,7 @@ func (q *inquiry) progress(ctx context.Context, untilSilent time.Duration) progr
 		memoryChecked: q.memoryChecked,
 	}
 	if len(q.unasked) > 0 {
-		known.nextCluster = q.proxy.clusters.namedBy(q.unasked[0])
+		known.nextCluster = q.proxy.clusters.clusterOf(q.unasked[0])
 	}
 	return known
 }
@@ -192,7 +192,7 @@ func (q *inquiry) recordAnswer(node int64, a *answer) {
 	q.replies = append(q.replies, r)
 	host := p.nodes[node].Host
 	if r.kind == stillChecking {
-		q.failures = fmt.Errorf("%s: %.200s", host, reasonIn(a.body))
+		q.failures = fmt.Errorf("%s: %.200s", host, parseReason(a.body))
 	}
 	if r.kind == nodeFailure {
 		p.cfg.Logger.Debug("signer failed", "signer", host, "status", a.status, "answer", string(a.body))
@@ -207,7 +207,7 @@ func (q *inquiry) learnFrom(decision, overruled *reply) {
 		p.clusters.setOwn(decision.cluster)
 	}
 	if overruled != nil {
-		p.agreed.forget()
+		p.agreedRefusals.forget()
 	}
 	if decision.node != q.first {
 		p.switchTo(decision.node, q.failuresWith(overruled))
@@ -220,7 +220,7 @@ func (q *inquiry) failuresWith(objection *reply) error {
 		return q.failures
 	}
 	a := objection.answer
-	text := strings.TrimSpace(reasonIn(a.body))
+	text := strings.TrimSpace(parseReason(a.body))
 	err := fmt.Errorf("an answer with status %d that may be one signer's own: %.200s", a.status, text)
 	return errors.Join(q.failures, err)
 }

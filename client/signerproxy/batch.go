@@ -22,7 +22,7 @@ const (
 )
 
 // fitsBatch reports whether a request is small, and of a type that clients send for many keys at once.
-func fitsBatch(r *http.Request, body []byte, m summary) bool {
+func fitsBatch(r *http.Request, body []byte, m requestSummary) bool {
 	many := m.kind == attestationType || m.kind == selectionType || m.kind == registrationType
 	return many && r.Method == http.MethodPost && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI
 }
@@ -37,9 +37,10 @@ type batcher struct {
 
 	mu sync.Mutex
 	// lanes has one queue for each message type and slot with requests in flight. An entry is deleted when it becomes idle.
-	lanes map[summary]*lane
+	lanes map[requestSummary]*lane
 }
 
+// lane is the queue of one message type and slot.
 type lane struct {
 	// busy counts the HTTP requests that the node has not answered yet.
 	busy int
@@ -80,7 +81,7 @@ func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) 
 }
 
 // ask needs a context with a deadline.
-func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	b.mu.Lock()
 	l := b.lanes[m]
 	first := l == nil
@@ -134,7 +135,7 @@ func (b *batcher) abandon(l *lane, own *pendingBatch) {
 	}
 }
 
-func (b *batcher) answered(ctx context.Context, m summary) {
+func (b *batcher) answered(ctx context.Context, m requestSummary) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	l := b.lanes[m]
@@ -149,7 +150,7 @@ func (b *batcher) answered(ctx context.Context, m summary) {
 
 // flush sends the waiting batch. The caller holds the lock. The batch must not be canceled together with the one request that
 // triggered it.
-func (b *batcher) flush(ctx context.Context, m summary) {
+func (b *batcher) flush(ctx context.Context, m requestSummary) {
 	l := b.lanes[m]
 	next := l.waiting
 	l.waiting = nil

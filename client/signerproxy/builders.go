@@ -72,7 +72,7 @@ func lacksRoute(err error) bool {
 
 // examineBuilders records for the pod's reports what the client knows of builders. It also asks if the pool has none, because a
 // client without the route lacks Gloas. One with the route can still lack the date.
-func (c *configurer) examineBuilders(ctx context.Context) {
+func (c *settingsSyncer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
 	if len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {
 		return

@@ -38,7 +38,7 @@ func TestBuildersAreWrittenAndDeleted(t *testing.T) {
 	require.Equal(t, wire.ClientFindings{Checked: true, HasBuilders: true}, l.nextReport().Client)
 	l.share.BuilderConfig = ""
 	require.Equal(t, []string{"delete 0xa builders"}, l.steps(100))
-	l.sawRequest(clientRequest{key: "0xa", kind: registrationType, served: true})
+	l.recordRequest(clientRequest{key: "0xa", kind: registrationType, served: true})
 	require.Equal(t, wire.ClientFindings{Checked: true, Registers: true}, l.nextReport().Client)
 }
 

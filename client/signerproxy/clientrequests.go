@@ -30,8 +30,8 @@ type clientRequest struct {
 	teku bool
 }
 
-// sawRequest records a request of the validator client.
-func (s *sharer) sawRequest(r clientRequest) {
+// recordRequest records a request of the validator client.
+func (s *shareReporter) recordRequest(r clientRequest) {
 	attestation := r.kind == attestationType
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,10 +41,10 @@ func (s *sharer) sawRequest(r clientRequest) {
 	}
 	s.findings.Registers = s.findings.Registers || (r.kind == registrationType && r.served)
 	namesRecipient := r.kind == registrationType || r.kind == preferencesType
-	if namesRecipient && r.refused && has(s.loaded, r.key) {
+	if namesRecipient && r.refused && sortedContains(s.loaded, r.key) {
 		s.refusedKeys[r.key] = true
 	}
-	if r.teku && has(s.loaded, r.key) {
+	if r.teku && sortedContains(s.loaded, r.key) {
 		s.reimport.observe(r, time.Duration(s.share.SecondsPerSlot)*time.Second, s.share.SlotsPerEpoch)
 	}
 	if s.keymanager == nil {
@@ -54,7 +54,7 @@ func (s *sharer) sawRequest(r clientRequest) {
 }
 
 // takeRefusedKeys returns the keys whose registration was refused since the last call.
-func (s *sharer) takeRefusedKeys() []string {
+func (s *shareReporter) takeRefusedKeys() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keys := slices.Collect(maps.Keys(s.refusedKeys))
@@ -64,8 +64,8 @@ func (s *sharer) takeRefusedKeys() []string {
 
 // publicKeys sends the pod's assigned keys to a client that polls for its keys. The client's first request makes the pod
 // join the pool.
-func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
-	s.sawRequest(clientRequest{})
+func (s *shareReporter) publicKeys(w http.ResponseWriter, r *http.Request) {
+	s.recordRequest(clientRequest{})
 	if !s.joined.isSet() {
 		sleep.UnlessCalled(r.Context(), s.proxy.totalTime, s.joined.c)
 	}

@@ -11,43 +11,43 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// clusters knows which cluster each node has named.
-type clusters struct {
+// nodeClusters knows which cluster each node has named.
+type nodeClusters struct {
 	mu sync.RWMutex
-	// named has an entry for each node. It is empty if the node's last answer named no cluster.
-	named []string
+	// byNode has an entry for each node. It is empty if the node's last answer named no cluster.
+	byNode []string
 	// ownID is the last cluster that knew the pod and its keys.
 	ownID string
 }
 
-// note records a node's answer, and reports whether its cluster is new.
-func (c *clusters) note(node int, cluster string) (changed bool) {
+// record records a node's answer, and reports whether its cluster is new.
+func (c *nodeClusters) record(node int, cluster string) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed = c.named[node] != cluster
-	c.named[node] = cluster
+	changed = c.byNode[node] != cluster
+	c.byNode[node] = cluster
 	return changed
 }
 
-func (c *clusters) namedBy(node int64) string {
+func (c *nodeClusters) clusterOf(node int64) string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.named[node]
+	return c.byNode[node]
 }
 
-func (c *clusters) setOwn(cluster string) {
+func (c *nodeClusters) setOwn(cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ownID = cluster
 }
 
-func (c *clusters) originOf(cluster string) origin {
+func (c *nodeClusters) originOf(cluster string) clusterRelation {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.compare(cluster)
 }
 
-func (c *clusters) compare(cluster string) origin {
+func (c *nodeClusters) compare(cluster string) clusterRelation {
 	switch {
 	case cluster == "" || c.ownID == "":
 		return unknownCluster
@@ -59,14 +59,14 @@ func (c *clusters) compare(cluster string) origin {
 
 // order returns all nodes, beginning with the given one. Those of other clusters come last. None is left out,
 // because the pod may have moved.
-func (c *clusters) order(first int64) []int64 {
+func (c *nodeClusters) order(first int64) []int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	count := int64(len(c.named))
+	count := int64(len(c.byNode))
 	nodes := make([]int64, 0, count)
 	var others []int64
 	for i := range count {
-		if n := (first + i) % count; c.compare(c.named[n]) == otherCluster {
+		if n := (first + i) % count; c.compare(c.byNode[n]) == otherCluster {
 			others = append(others, n)
 		} else {
 			nodes = append(nodes, n)
@@ -75,26 +75,26 @@ func (c *clusters) order(first int64) []int64 {
 	return append(nodes, others...)
 }
 
-func (c *clusters) snapshot() []string {
+func (c *nodeClusters) all() []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.Clone(c.named)
+	return slices.Clone(c.byNode)
 }
 
 // count returns how many different clusters the nodes name.
-func (c *clusters) count() int {
-	names := slices.DeleteFunc(c.snapshot(), func(name string) bool { return name == "" })
+func (c *nodeClusters) count() int {
+	names := slices.DeleteFunc(c.all(), func(name string) bool { return name == "" })
 	slices.Sort(names)
 	return len(slices.Compact(names))
 }
 
-// noteCluster logs if the configured addresses lead to different clusters.
-func (p *Proxy) noteCluster(node int, cluster string) {
-	if !p.clusters.note(node, cluster) || p.clusters.count() < 2 {
+// recordCluster logs if the configured addresses lead to different clusters.
+func (p *Proxy) recordCluster(node int, cluster string) {
+	if !p.clusters.record(node, cluster) || p.clusters.count() < 2 {
 		return
 	}
 	var list []string
-	for i, name := range p.clusters.snapshot() {
+	for i, name := range p.clusters.all() {
 		if name != "" {
 			list = append(list, fmt.Sprintf("%s: %s", p.nodes[i].Host, name))
 		}
@@ -102,12 +102,12 @@ func (p *Proxy) noteCluster(node int, cluster string) {
 	p.cfg.Logger.Warn("signers belong to different clusters: correct --signer", "clusters", list)
 }
 
-// surveyEvery is the time between two questions to the nodes that [Proxy.keepWarm] does not greet.
-const surveyEvery = time.Minute
+// discoverEvery is the time between two requests to the nodes that [Proxy.keepWarm] does not contact.
+const discoverEvery = time.Minute
 
-// survey learns the clusters of those nodes until the context ends. It keeps no connection to them.
-func (p *Proxy) survey(ctx context.Context) {
-	for sleep.For(ctx, surveyEvery) == nil {
+// discoverClusters learns the clusters of those nodes until the context ends. It keeps no connection to them.
+func (p *Proxy) discoverClusters(ctx context.Context) {
+	for sleep.For(ctx, discoverEvery) == nil {
 		order := p.clusters.order(p.current.Load())
 		for _, n := range order[min(warmNodes, len(order)):] {
 			asking, cancel := context.WithTimeout(ctx, p.totalTime)

@@ -13,7 +13,7 @@ import (
 )
 
 // logEvery rate-limits the log. It is the minimum time between two lines about responses with the same HTTP status, or about
-// failures of the same recurring operation (see fault).
+// failures of the same recurring operation (see faultTracker).
 const logEvery = 10 * time.Second
 
 // failures counts the answers other than 200, by status.
@@ -27,13 +27,13 @@ type failureCount struct {
 	logged time.Time
 }
 
-func failureIn(body []byte) wire.SignerFailure {
+func parseFailure(body []byte) wire.SignerFailure {
 	f := wire.SignerFailure{Message: string(body)}
 	_ = json.Unmarshal(body, &f) // If the body is not JSON, all of it is the message.
 	return f
 }
 
-func reasonIn(body []byte) string { return failureIn(body).Message }
+func parseReason(body []byte) string { return parseFailure(body).Message }
 
 func isLostRace(f wire.SignerFailure) bool {
 	if f.Reason == "" { // The node has an older version.
@@ -73,8 +73,8 @@ func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	}
 }
 
-// fault tracks the last result of a step that is repeated continuously, so that its failures do not flood the log.
-type fault struct {
+// faultTracker tracks the last result of a step that is repeated continuously, so that its failures do not flood the log.
+type faultTracker struct {
 	what   string
 	err    error
 	logged time.Time
@@ -83,7 +83,7 @@ type fault struct {
 
 // set records the result of the step. It logs the first failure and the recovery at once. While the step keeps failing, it
 // logs only an error that differs from the last one, and at most once per logEvery.
-func (f *fault) set(log *slog.Logger, err error) {
+func (f *faultTracker) set(log *slog.Logger, err error) {
 	f.err = err
 	changeIsDue := err != nil && err.Error() != f.text && time.Since(f.logged) >= logEvery
 	switch {

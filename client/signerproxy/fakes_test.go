@@ -186,7 +186,7 @@ func (p *pod) start() *pod {
 	var err error
 	p.Proxy, err = newPatient(p.config)
 	require.NoError(p, err)
-	p.sharer.every = time.Millisecond
+	p.reporter.every = time.Millisecond
 	listener, err := new(net.ListenConfig).Listen(p.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(p, err)
 	var ctx context.Context

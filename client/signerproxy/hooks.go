@@ -13,10 +13,10 @@ import (
 // validator client may stop.
 const LeavePath = "/keysteward/v1/leave"
 
-// hookGap is how long a GET /covered request waits for the pod to begin leaving its pool. A preStop hook sends that request to
+// leaveStartWait is how long a GET /covered request waits for the pod to begin leaving its pool. A preStop hook sends that request to
 // learn when the validator client may stop. Kubernetes runs the preStop hooks of all containers at the same time, so the
 // request can arrive before the proxy is told to leave.
-const hookGap = 10 * time.Second
+const leaveStartWait = 10 * time.Second
 
 // Health returns the handler for probes and hooks. Its endpoints are read-only, so they are safe to serve on the pod's
 // address. GET /readyz reports whether the validator client is working with its assigned keys. While the pod is leaving its
@@ -25,28 +25,28 @@ func (p *Proxy) Health() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.metrics.handler)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if reason := p.sharer.notReady(); reason != "" {
+		if reason := p.reporter.notReady(); reason != "" {
 			http.Error(w, reason, http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintln(w, "ready")
 	})
 	mux.HandleFunc("GET /covered", func(w http.ResponseWriter, r *http.Request) {
-		if p.sharer == nil || sleep.UnlessCalled(r.Context(), hookGap, p.sharer.leaving.c) {
+		if p.reporter == nil || sleep.UnlessCalled(r.Context(), leaveStartWait, p.reporter.leaving.c) {
 			fmt.Fprintln(w, "the pod is not leaving a pool")
 			return
 		}
-		p.sharer.awaitDone(w, r)
+		p.reporter.awaitDone(w, r)
 	})
 	return mux
 }
 
-func (s *sharer) leave(w http.ResponseWriter, r *http.Request) {
+func (s *shareReporter) leave(w http.ResponseWriter, r *http.Request) {
 	s.leaving.set()
 	s.awaitDone(w, r)
 }
 
-func (s *sharer) awaitDone(w http.ResponseWriter, r *http.Request) {
+func (s *shareReporter) awaitDone(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-s.done.c:
 		fmt.Fprintln(w, "the validator client may stop")
@@ -54,7 +54,7 @@ func (s *sharer) awaitDone(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *sharer) notReady() (reason string) {
+func (s *shareReporter) notReady() (reason string) {
 	if s == nil {
 		return ""
 	}

@@ -11,7 +11,7 @@ import (
 // Two things must hold:
 //
 //   - After a node's finalRefusal, no signature of its cluster is returned. Each node checks a vote
-//     with its own beacon nodes, so asking on would find the one node that cannot see the danger.
+//     with its own beacon nodes, so asking further nodes would find the one node that cannot see the danger.
 //     For that reason, the nodes are also not asked all at once.
 //   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
 //     program, or hang.
@@ -112,12 +112,12 @@ const (
 	podResult
 )
 
-// origin says whether a node belongs to the pod's cluster. Of two objections, the higher origin is
+// clusterRelation says whether a node belongs to the pod's cluster. Of two objections, the higher origin is
 // better.
-type origin int
+type clusterRelation int
 
 const (
-	otherCluster origin = iota
+	otherCluster clusterRelation = iota
 	// unknownCluster is a node that names no cluster, and any node while the proxy has no own one.
 	unknownCluster
 	// ownCluster is the one that last decided a request with a podResult or a shareResult.
@@ -130,13 +130,13 @@ type reply struct {
 	kind replyKind
 	// cluster is the ID that the node has named, or empty. origin is as of the reply's arrival.
 	cluster string
-	origin  origin
+	origin  clusterRelation
 	// answer is nil for noAnswer and skipped.
 	answer *answer
 }
 
-// progress is all that is known about an inquiry.
-type progress struct {
+// inquiryProgress is all that is known about an inquiry.
+type inquiryProgress struct {
 	// replies is in the order of arrival. A stillChecking is removed when its node is asked again.
 	replies []reply
 	// nodes counts all nodes. Of those, unasked were not yet asked, and pending owe an answer.
@@ -175,9 +175,9 @@ type step struct {
 }
 
 // nextStep applies the rows at the head of this file.
-func nextStep(p progress) step {
+func nextStep(p inquiryProgress) step {
 	t := tallyOf(p.replies)
-	mayAskOn := p.hasTime && p.unasked > 0
+	mayAskNext := p.hasTime && p.unasked > 0
 	switch {
 	case t.decision != nil:
 		return step{action: returnDecision, reply: t.decision, objection: t.best}
@@ -187,9 +187,9 @@ func nextStep(p progress) step {
 		return step{action: returnIfRemembered, reply: t.best}
 	case p.expectsAnswer:
 		return step{action: waitForReply}
-	case mayAskOn && slices.Contains(t.closed, p.nextCluster):
+	case mayAskNext && slices.Contains(t.closed, p.nextCluster):
 		return step{action: skipNext}
-	case mayAskOn:
+	case mayAskNext:
 		return step{action: askNext}
 	case t.agree(p.nodes):
 		return step{action: returnAndRemember, reply: t.best}
@@ -250,7 +250,7 @@ func (t *tally) addObjection(r *reply) {
 }
 
 // bestOrigin is otherCluster if there is no objection.
-func (t *tally) bestOrigin() origin {
+func (t *tally) bestOrigin() clusterRelation {
 	if t.best == nil {
 		return otherCluster
 	}
@@ -271,7 +271,7 @@ func (r *reply) decides() bool {
 	return r.kind == podResult || (r.kind >= finalRefusal && r.origin != otherCluster)
 }
 
-func (r *reply) originAsObjection() origin {
+func (r *reply) originAsObjection() clusterRelation {
 	if r.kind == notKeysteward {
 		return otherCluster
 	}

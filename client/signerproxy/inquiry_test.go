@@ -46,10 +46,10 @@ var kindsByName = map[string]replyKind{
 	"podResult":     podResult,
 }
 
-func progressIn(t *testing.T, d *datadriven.TestData) progress {
+func progressIn(t *testing.T, d *datadriven.TestData) inquiryProgress {
 	t.Helper()
-	p := progress{hasTime: !d.HasArg("no-time"), memoryChecked: d.HasArg("memory-checked")}
-	known := clusters{ownID: "own"}
+	p := inquiryProgress{hasTime: !d.HasArg("no-time"), memoryChecked: d.HasArg("memory-checked")}
+	known := nodeClusters{ownID: "own"}
 	for line := range strings.Lines(d.Input) {
 		p.nodes++
 		word, cluster, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -97,7 +97,7 @@ func describeStep(s step) string {
 // TestNoResultFollowsAFinalRefusalOfItsCluster tries all pairs of earlier and later replies.
 func TestNoResultFollowsAFinalRefusalOfItsCluster(t *testing.T) {
 	t.Parallel()
-	origins := []origin{otherCluster, unknownCluster, ownCluster}
+	origins := []clusterRelation{otherCluster, unknownCluster, ownCluster}
 	for name, between := range kindsByName {
 		for _, then := range origins {
 			for _, now := range origins {
@@ -106,7 +106,7 @@ func TestNoResultFollowsAFinalRefusalOfItsCluster(t *testing.T) {
 					{node: 2, kind: between, cluster: "a", origin: now},
 					{node: 3, kind: podResult, cluster: "a", origin: now},
 				}
-				next := nextStep(progress{replies: replies, nodes: 3, hasTime: true})
+				next := nextStep(inquiryProgress{replies: replies, nodes: 3, hasTime: true})
 				require.NotNil(t, next.reply, "after %s, with origins %d and %d", name, then, now)
 				require.Contains(t, []replyKind{finalRefusal, nodeFailure}, next.reply.kind,
 					"after %s, with origins %d and %d", name, then, now)

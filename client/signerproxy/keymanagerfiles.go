@@ -69,14 +69,14 @@ func verifyChain(chain []*x509.Certificate, file, host string) error {
 	if slices.ContainsFunc(trusted, chain[0].Equal) {
 		return nil
 	}
-	_, err = chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: poolOf(trusted), Intermediates: poolOf(chain[1:])})
+	_, err = chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: certPoolOf(trusted), Intermediates: certPoolOf(chain[1:])})
 	if err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	return nil
 }
 
-func poolOf(certificates []*x509.Certificate) *x509.CertPool {
+func certPoolOf(certificates []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, certificate := range certificates {
 		pool.AddCert(certificate)

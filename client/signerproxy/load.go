@@ -21,12 +21,12 @@ const (
 	maxKeysPerRemoval = 10
 )
 
-// loader adds and removes keys through the keymanager API, so that the validator client has exactly the keys that the
+// keyLoader adds and removes keys through the keymanager API, so that the validator client has exactly the keys that the
 // cluster assigns to the pod (its share).
-type loader struct {
-	*sharer
+type keyLoader struct {
+	*shareReporter
 
-	settings *configurer
+	settings *settingsSyncer
 	// listed is the client's last list of remote keys. own has those that sign through this proxy, in sorted order, and
 	// foreign has the signer URL of each other key.
 	listed  []remoteKey
@@ -37,14 +37,14 @@ type loader struct {
 	// because the detection would reject the key. It stays false for a pod in a shared pool, which cannot use doppelganger
 	// detection.
 	delaysImports              bool
-	removeFault, reimportFault fault
+	removeFault, reimportFault faultTracker
 }
 
-func newLoader(s *sharer) *loader {
-	return &loader{sharer: s, settings: newConfigurer(s), removeFault: fault{what: "key removal"}, reimportFault: fault{what: "second import"}}
+func newKeyLoader(s *shareReporter) *keyLoader {
+	return &keyLoader{shareReporter: s, settings: newSettingsSyncer(s), removeFault: faultTracker{what: "key removal"}, reimportFault: faultTracker{what: "second import"}}
 }
 
-func (l *loader) run(ctx context.Context) {
+func (l *keyLoader) run(ctx context.Context) {
 	if k, isHTTP := l.keymanager.(*httpKeymanager); isHTTP {
 		defer k.transport.CloseIdleConnections()
 	}
@@ -57,7 +57,7 @@ func (l *loader) run(ctx context.Context) {
 
 // round makes one pass at bringing the client's keys in line with the pod's assigned keys. It reports whether it changed
 // something, in which case the next round should follow at once.
-func (l *loader) round(ctx context.Context) bool {
+func (l *keyLoader) round(ctx context.Context) bool {
 	changed, err := l.load(ctx)
 	if ctx.Err() != nil {
 		return false
@@ -69,7 +69,7 @@ func (l *loader) round(ctx context.Context) bool {
 }
 
 // list reads the client's remote keys, and records which of them use this proxy as their signer.
-func (l *loader) list(ctx context.Context) error {
+func (l *keyLoader) list(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.slot())
 	defer cancel()
 	listed, err := l.keymanager.list(ctx)
@@ -94,7 +94,7 @@ func (l *loader) list(ctx context.Context) error {
 	return err
 }
 
-func (l *loader) setListed(listed []remoteKey) {
+func (l *keyLoader) setListed(listed []remoteKey) {
 	l.listed = listed
 	l.own = make([]string, 0, len(listed))
 	l.foreign = map[string]string{}
@@ -111,7 +111,7 @@ func (l *loader) setListed(listed []remoteKey) {
 
 // isProxy reports whether a signer URL points to this proxy. It compares only the host and the port, because Prysm reports
 // the URL from its command line instead of the URL with which the key was added.
-func (l *loader) isProxy(signer string) bool {
+func (l *keyLoader) isProxy(signer string) bool {
 	u, err := url.Parse(signer)
 	if err != nil || u.Port() != l.signer.Port() {
 		return false
@@ -120,7 +120,7 @@ func (l *loader) isProxy(signer string) bool {
 	return strings.EqualFold(u.Hostname(), l.signer.Hostname()) || bothLoopback
 }
 
-func (l *loader) load(ctx context.Context) (changed bool, err error) {
+func (l *keyLoader) load(ctx context.Context) (changed bool, err error) {
 	if err := l.list(ctx); err != nil {
 		return false, err
 	}
@@ -129,8 +129,8 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	l.mu.Unlock()
 	l.settings.track(l.own, share.Keys)
 	var addErr error
-	if missing := without(share.Keys, l.own); len(missing) > 0 {
-		l.settings.doubt(missing...)
+	if missing := keysNotIn(share.Keys, l.own); len(missing) > 0 {
+		l.settings.forceWrite(missing...)
 		addErr = l.add(ctx, missing)
 		changed = true
 		// Queue the new keys for a check of their settings, such as the fee recipient. Do so even if add failed, because the
@@ -145,14 +145,14 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 		return true, nil
 	}
 	// Keys are removed only after all new keys were added, because Prysm stops its duties while it has no keys.
-	extra := without(l.own, share.Keys)
+	extra := keysNotIn(l.own, share.Keys)
 	if len(extra) == 0 || !l.mayRemove(share.ShareVersion) {
 		return false, nil
 	}
 	before := len(l.own)
 	removeErr := l.remove(ctx, extra, share.ShareVersion)
 	err = l.list(ctx)
-	if removeErr == nil && has(l.own, extra[0]) {
+	if removeErr == nil && sortedContains(l.own, extra[0]) {
 		removeErr = fmt.Errorf("the client still lists key %s after its removal: restart the client", extra[0])
 	}
 	// A failed removal is only logged, because the extra keys do not stop the client from signing with its assigned keys.
@@ -161,7 +161,7 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 }
 
 // add adds keys to the client. It fails if the client uses another signer for one of them.
-func (l *loader) add(ctx context.Context, keys []string) error {
+func (l *keyLoader) add(ctx context.Context, keys []string) error {
 	if !slices.ContainsFunc(keys, func(key string) bool { return l.foreign[key] != "" }) {
 		err := l.keymanager.add(ctx, keys)
 		l.mu.Lock()
@@ -180,7 +180,7 @@ func (l *loader) add(ctx context.Context, keys []string) error {
 				signer, key, l.SignerURL)
 		}
 	}
-	if lost := without(keys, l.own); len(lost) > 0 {
+	if lost := keysNotIn(keys, l.own); len(lost) > 0 {
 		l.delaysImports = l.Pool == ""
 		return fmt.Errorf("the client accepted key %s, but does not list it", lost[0])
 	}
@@ -189,7 +189,7 @@ func (l *loader) add(ctx context.Context, keys []string) error {
 
 // remove removes keys from the client in small batches. It stops after one slot, or when the pod's assigned keys change. It
 // continues after a failure, so that keys that cannot be removed do not block the others, and returns the first error.
-func (l *loader) remove(ctx context.Context, keys []string, shareVersion string) (err error) {
+func (l *keyLoader) remove(ctx context.Context, keys []string, shareVersion string) (err error) {
 	deadline := time.Now().Add(l.slot())
 	for batch := range slices.Chunk(keys, maxKeysPerRemoval) {
 		err = cmp.Or(err, l.keymanager.remove(ctx, batch))
@@ -202,26 +202,26 @@ func (l *loader) remove(ctx context.Context, keys []string, shareVersion string)
 
 // mayRemove reports whether it is safe to remove unassigned keys from the client. It is safe only if shareVersion is known to
 // be the current version of the pod's list of assigned keys.
-func (l *loader) mayRemove(shareVersion string) bool {
+func (l *keyLoader) mayRemove(shareVersion string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current && l.share.ShareVersion == shareVersion
 }
 
-// without returns up to maxKeysPerRound of the keys that are not in the sorted list.
-func without(keys, sorted []string) (rest []string) {
+// keysNotIn returns up to maxKeysPerRound of the keys that are not in the sorted list.
+func keysNotIn(keys, sorted []string) (rest []string) {
 	if slices.Equal(keys, sorted) {
 		return nil
 	}
 	for _, key := range keys {
-		if len(rest) < maxKeysPerRound && !has(sorted, key) {
+		if len(rest) < maxKeysPerRound && !sortedContains(sorted, key) {
 			rest = append(rest, key)
 		}
 	}
 	return rest
 }
 
-func has(sorted []string, key string) bool {
+func sortedContains(sorted []string, key string) bool {
 	_, found := slices.BinarySearch(sorted, key)
 	return found
 }

@@ -122,7 +122,7 @@ func (c *memoryClient) failCalls(err error, texts ...string) {
 
 // steppedLoader is a loader whose rounds the test runs itself.
 type steppedLoader struct {
-	*loader
+	*keyLoader
 
 	t      *testing.T
 	client *memoryClient
@@ -139,15 +139,15 @@ func newSteppedLoader(t *testing.T, keys ...string) *steppedLoader {
 
 // restartProxy forgets everything but the cluster's answer.
 func (l *steppedLoader) restartProxy(pool string) {
-	s, err := newSharer(&Proxy{cfg: Config{Logger: slog.New(slog.NewTextHandler(&l.logged, nil))}},
+	s, err := newShareReporter(&Proxy{cfg: Config{Logger: slog.New(slog.NewTextHandler(&l.logged, nil))}},
 		ShareConfig{Pool: pool, KeymanagerURL: "http://127.0.0.1:1", SignerURL: "http://127.0.0.1:9000"})
 	require.NoError(l.t, err)
 	s.keymanager = l.client
 	s.current = true
-	if l.loader != nil {
+	if l.keyLoader != nil {
 		s.share = l.share
 	}
-	l.loader = newLoader(s)
+	l.keyLoader = newKeyLoader(s)
 }
 
 // steps runs the loader until it has paused n times, and returns what it wrote to the client.

@@ -82,17 +82,17 @@ type Proxy struct {
 	// current is the index of the node that is tried first.
 	current atomic.Int64
 	// announced is the index of the node that was last logged as being in use.
-	announced atomic.Int64
-	clusters  clusters
-	agreed    agreedRefusals
-	failures  failures
-	metrics   *metrics
-	// sharer is nil if Config.Share is nil.
-	sharer *sharer
+	announced      atomic.Int64
+	clusters       nodeClusters
+	agreedRefusals agreedRefusals
+	failures       failures
+	metrics        *metrics
+	// reporter is nil if Config.Share is nil.
+	reporter *shareReporter
 
-	bulk   bulkLimits
-	window window
-	peeked atomic.Pointer[peeked]
+	bulk           bulkLimits
+	window         congestionWindow
+	lastSummarized atomic.Pointer[summarizedBody]
 
 	// These fields hold the constants of the same names, so that tests can shorten them.
 	totalTime, tryTime time.Duration
@@ -111,27 +111,27 @@ func open(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
-	p.metrics = newMetrics(func() bool { return p.sharer.notReady() == "" }, p.clusters.count)
-	p.clusters.named = make([]string, len(nodes))
+	p.metrics = newMetrics(func() bool { return p.reporter.notReady() == "" }, p.clusters.count)
+	p.clusters.byNode = make([]string, len(nodes))
 	p.bulk = newBulkLimits()
 	p.batchers = make([]batcher, len(nodes))
 	for i, node := range nodes {
-		p.batchers[i] = batcher{proxy: p, node: node, lanes: make(map[summary]*lane)}
+		p.batchers[i] = batcher{proxy: p, node: node, lanes: make(map[requestSummary]*lane)}
 	}
 	for _, route := range []string{"POST /api/v1/eth2/sign/{identifier}", "GET /upcheck", "GET /healthcheck"} {
 		p.mux.HandleFunc(route, p.forward)
 	}
 	publicKeys := p.forward
 	if cfg.Share != nil {
-		p.sharer, err = newSharer(p, *cfg.Share)
+		p.reporter, err = newShareReporter(p, *cfg.Share)
 		if err != nil {
 			return nil, err
 		}
-		if p.sharer.keymanager == nil {
-			publicKeys = p.sharer.publicKeys
+		if p.reporter.keymanager == nil {
+			publicKeys = p.reporter.publicKeys
 		}
 		if cfg.Share.Pool != "" {
-			p.mux.HandleFunc("POST "+LeavePath, p.sharer.leave)
+			p.mux.HandleFunc("POST "+LeavePath, p.reporter.leave)
 		}
 	}
 	p.mux.HandleFunc("GET "+publicKeysPath, publicKeys)
@@ -159,15 +159,15 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer warming.Wait()
 	defer stopWarming()
 	warming.Go(func() { p.keepWarm(warmCtx) })
-	warming.Go(func() { p.survey(warmCtx) })
+	warming.Go(func() { p.discoverClusters(warmCtx) })
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
 		served <- server.Serve(ln)
 		stop()
 	}()
-	if p.sharer != nil {
-		p.sharer.run(ctx)
+	if p.reporter != nil {
+		p.reporter.run(ctx)
 	}
 	<-ctx.Done()
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
@@ -195,7 +195,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result = resultUnanswered
-	m := p.peek(body)
+	m := p.summarize(body)
 	leave, err := p.bulk.admit(r.Context(), m.kind)
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, err)
@@ -207,9 +207,9 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	a, err := p.askInTurn(ctx, r, body, m)
 	signed := err == nil && a.status == http.StatusOK
 	refused := err == nil && a.status == http.StatusPreconditionFailed
-	lostRace := refused && isLostRace(failureIn(a.body))
-	if p.sharer != nil && r.Method == http.MethodPost {
-		p.sharer.sawRequest(clientRequest{
+	lostRace := refused && isLostRace(parseFailure(a.body))
+	if p.reporter != nil && r.Method == http.MethodPost {
+		p.reporter.recordRequest(clientRequest{
 			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: m.kind, slot: m.slot,
 			served: signed || lostRace, refused: refused, teku: strings.HasPrefix(r.UserAgent(), tekuAgent),
 		})
@@ -220,9 +220,9 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	result = resultOf(knownStatus(r, a.status), lostRace)
 	if lostRace {
-		p.cfg.Logger.Debug("another pod signed first", "reason", reasonIn(a.body))
+		p.cfg.Logger.Debug("another pod signed first", "reason", parseReason(a.body))
 	} else if a.status != http.StatusOK {
-		p.logFailure(r, a.status, reasonIn(a.body))
+		p.logFailure(r, a.status, parseReason(a.body))
 	}
 	for _, name := range responseHeaders {
 		if value := a.header.Get(name); value != "" {

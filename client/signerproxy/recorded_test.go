@@ -124,8 +124,8 @@ func TestRecordedRefusalsOfRegistrationsAreNoticed(t *testing.T) {
 		proxy, err := newPatient(p.config)
 		require.NoError(t, err)
 		t.Cleanup(proxy.transport.CloseIdleConnections)
-		proxy.sharer.setLoaded(keys)
+		proxy.reporter.setLoaded(keys)
 		require.Regexp(t, "^412 ", p.request(proxy, e.Method, e.URL, string(e.Request)))
-		require.Equal(t, keys, proxy.sharer.takeRefusedKeys())
+		require.Equal(t, keys, proxy.reporter.takeRefusedKeys())
 	}
 }

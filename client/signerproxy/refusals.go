@@ -29,9 +29,9 @@ func kindOf(r *http.Request, a *answer) replyKind {
 	if a.status == http.StatusOK {
 		return kindOfResult(r, a)
 	}
-	f := failureIn(a.body)
+	f := parseFailure(a.body)
 	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such as Kubernetes, have reasons too.
-	mayProtect := a.status == http.StatusPreconditionFailed || (a.isOurs() && f.Reason != "")
+	mayProtect := a.status == http.StatusPreconditionFailed || (a.isFromKeysteward() && f.Reason != "")
 	switch {
 	case f.Undecided && a.status == http.StatusAccepted:
 		return stillChecking
@@ -57,7 +57,7 @@ func kindOfResult(r *http.Request, a *answer) replyKind {
 		return kindOfList(a.body)
 	case r.Method != http.MethodPost:
 		return plainResult
-	case a.isOurs(), looksSigned(a.body):
+	case a.isFromKeysteward(), looksSigned(a.body):
 		return podResult
 	}
 	return notKeysteward
@@ -99,16 +99,16 @@ func looksSigned(body []byte) bool {
 
 func (a *answer) cluster() string { return a.header.Get(wire.ClusterHeader) }
 
-func (a *answer) isOurs() bool {
+func (a *answer) isFromKeysteward() bool {
 	return a.cluster() != "" || a.header.Get(wire.SignerBatchHeader) != ""
 }
 
-// isSignersFailure tells a signer's error from a gateway's, which may be JSON with a code too. Old
+// isSignersFailure distinguishes a signer's error from a gateway's, which may be JSON with a code too. Old
 // signers, and those that have not joined a cluster, are known only by the body.
 func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
 	repeatsMessage := f.Error != "" && f.Error == f.Message
 	hasOurReason := signerreason.Code(f.Reason).Class() == signerreason.Local
-	return a.isOurs() || (f.Code == a.status && (repeatsMessage || hasOurReason))
+	return a.isFromKeysteward() || (f.Code == a.status && (repeatsMessage || hasOurReason))
 }
 
 // gatewayError returns an error if an answer would pass for a refusal, but is another program's.
@@ -117,7 +117,7 @@ func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
 func gatewayError(r *http.Request, a *answer) error {
 	mayProtect := a.status == http.StatusPreconditionFailed && r.URL.Path != sharePath
 	resemblesRefusal := a.status >= http.StatusMultipleChoices && a.status < http.StatusInternalServerError
-	if !resemblesRefusal || mayProtect || a.isSignersFailure(failureIn(a.body)) {
+	if !resemblesRefusal || mayProtect || a.isSignersFailure(parseFailure(a.body)) {
 		return nil
 	}
 	return fmt.Errorf("something other than Keysteward, such as a gateway, answered with status %d: %q",
@@ -145,8 +145,8 @@ type refusalClass struct {
 	status       int
 }
 
-func classOf(m summary, a *answer) refusalClass {
-	return refusalClass{kind: m.kind, reason: failureIn(a.body).Reason, status: a.status}
+func classOf(m requestSummary, a *answer) refusalClass {
+	return refusalClass{kind: m.kind, reason: parseFailure(a.body).Reason, status: a.status}
 }
 
 // recall reports whether a refusal can be returned at once. If its recheck is due, only one caller

@@ -97,8 +97,8 @@ func TestAgreedRefusalDoesNotTripleTheLoad(t *testing.T) {
 		}
 	})
 	age := func(by time.Duration) {
-		for class := range p.agreed.checkedAt {
-			p.agreed.checkedAt[class] = time.Now().Add(-by)
+		for class := range p.agreedRefusals.checkedAt {
+			p.agreedRefusals.checkedAt[class] = time.Now().Add(-by)
 		}
 	}
 	for range 10 {

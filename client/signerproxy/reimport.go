@@ -81,12 +81,12 @@ func (r *reimport) take(slot time.Duration) string {
 // importAgain removes one key from Teku and adds it again, if that workaround is due (see reimport). It does not list the
 // client's keys between the two steps, so the key is never reported to the cluster as missing. If adding fails, the next
 // round adds the key like any other missing key.
-func (l *loader) importAgain(ctx context.Context) (tried bool) {
+func (l *keyLoader) importAgain(ctx context.Context) (tried bool) {
 	slot := l.slot()
 	l.mu.Lock()
 	key := l.reimport.take(slot)
 	l.mu.Unlock()
-	if key == "" || l.delaysImports || !has(l.settings.keys, key) {
+	if key == "" || l.delaysImports || !sortedContains(l.settings.keys, key) {
 		return false
 	}
 	err := l.keymanager.remove(ctx, []string{key})
@@ -99,7 +99,7 @@ func (l *loader) importAgain(ctx context.Context) (tried bool) {
 	}
 	l.reimportFault.set(l.log, nil)
 	l.log.Info("key imported again, so that Teku schedules all duties", "key", key)
-	l.settings.doubt(key)
+	l.settings.forceWrite(key)
 	l.settings.check(key)
 	l.mu.Lock()
 	defer l.mu.Unlock()

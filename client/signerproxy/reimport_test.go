@@ -38,8 +38,8 @@ func (l *attestingLoader) runTo(end int64) (changes []string) {
 	for ; l.next < end; l.next++ {
 		for second := range 12 {
 			if second == 4 {
-				l.sawRequest(clientRequest{key: l.attesters[l.next%8], kind: attestationType, slot: l.next, served: true, teku: l.teku})
-				l.sawRequest(clientRequest{key: l.syncing, kind: syncMessageType, served: true, teku: l.teku})
+				l.recordRequest(clientRequest{key: l.attesters[l.next%8], kind: attestationType, slot: l.next, served: true, teku: l.teku})
+				l.recordRequest(clientRequest{key: l.syncing, kind: syncMessageType, served: true, teku: l.teku})
 			}
 			for _, call := range l.steps(1) {
 				if !strings.HasPrefix(call, "set") {
@@ -138,15 +138,15 @@ func TestTekuIsRecognizedByItsRequests(t *testing.T) {
 	p.awaitKeys("0xa", "0xb")
 	p.awaitReadiness("200 ready")
 	chosenAfter := func(agent, key, body string) string {
-		p.sharer.mu.Lock()
-		p.sharer.reimport.imported = time.Now().Add(-10*12*time.Second - time.Second)
-		p.sharer.mu.Unlock()
+		p.reporter.mu.Lock()
+		p.reporter.reimport.imported = time.Now().Add(-10*12*time.Second - time.Second)
+		p.reporter.mu.Unlock()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/eth2/sign/"+key, strings.NewReader(body))
 		r.Header.Set("User-Agent", agent)
 		p.ServeHTTP(httptest.NewRecorder(), r)
-		p.sharer.mu.Lock()
-		defer p.sharer.mu.Unlock()
-		return p.sharer.reimport.key
+		p.reporter.mu.Lock()
+		defer p.reporter.mu.Unlock()
+		return p.reporter.reimport.key
 	}
 	// Slot 35 is slot 3 of its epoch. Slot 32 would need an import that is 32 slots old.
 	const attestation = `{"type":"ATTESTATION","attestation":{"slot":"35"}}`

@@ -9,16 +9,16 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-func TestOnlyAPodAtRestReportsLessOften(t *testing.T) {
+func TestOnlyAStablePodReportsLessOften(t *testing.T) {
 	t.Parallel()
 	pause := func(current bool, share wire.PoolShare) time.Duration {
-		return (&sharer{every: time.Second, current: current, share: share}).reportPause()
+		return (&shareReporter{every: time.Second, current: current, share: share}).reportPause()
 	}
-	atRest := wire.PoolShare{SecondsPerSlot: 12, Ready: true, Covered: true}
-	require.Equal(t, 3*time.Second, pause(true, atRest))
-	require.Equal(t, time.Second, pause(false, atRest), "after a failed report or an election")
+	stable := wire.PoolShare{SecondsPerSlot: 12, Ready: true, Covered: true}
+	require.Equal(t, 3*time.Second, pause(true, stable))
+	require.Equal(t, time.Second, pause(false, stable), "after a failed report or an election")
 	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 12, Ready: true}), "during a handover")
 	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 2, Ready: true, Covered: true}), "short slots")
-	withFormerKey := &sharer{every: time.Second, current: true, share: atRest, loaded: []string{"0x01"}}
+	withFormerKey := &shareReporter{every: time.Second, current: true, share: stable, loaded: []string{"0x01"}}
 	require.Less(t, withFormerKey.reportPause(), totalTime, "after an election, a request with that key waits for the next report")
 }

@@ -53,7 +53,7 @@ func isSchedule(values map[string]json.RawMessage) bool {
 }
 
 // examineSchedule records for the pod's reports when the client expects Gloas. After a failed request, the last answer still counts.
-func (c *configurer) examineSchedule(ctx context.Context) {
+func (c *settingsSyncer) examineSchedule(ctx context.Context) {
 	if c.rounds < c.scheduleAt {
 		return
 	}

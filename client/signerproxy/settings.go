@@ -60,14 +60,14 @@ func (s setting) equal(client, pool string) bool {
 	return strings.TrimSpace(strings.TrimRight(client, "\x00")) == strings.TrimSpace(pool)
 }
 
-// configurer applies the pool's fee recipient, gas limit, graffiti and builders to the client's keys. It reads each value first, to
+// settingsSyncer applies the pool's fee recipient, gas limit, graffiti and builders to the client's keys. It reads each value first, to
 // avoid needless writes. Most clients save the settings of all keys at each write, and some refuse to write a value that
 // their own configuration file sets.
 //
 // But a client can use another value than it returns. Vero returns its defaults for a key that was removed and added again, and
-// uses the key's former values. So the values of a key are written once whatever the client returns (see doubt).
-type configurer struct {
-	*sharer
+// uses the key's former values. So the values of a key are written once whatever the client returns (see forceWrite).
+type settingsSyncer struct {
+	*shareReporter
 
 	// keys lists the pod's assigned keys that the client has loaded, in sorted order.
 	keys   []string
@@ -93,8 +93,8 @@ type settingState struct {
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
 	unchecked, retries []string
 	failed             map[string]error
-	// doubted has the keys whose value must be written even if the client returns the right one.
-	doubted map[string]bool
+	// mustWrite has the keys whose value must be written even if the client returns the right one.
+	mustWrite map[string]bool
 	// written has the keys for which the client may remember a value from this proxy, including keys that were removed since.
 	written map[string]bool
 	// shown is the failed key whose error is reported on behalf of all failed keys. The same key is used for as long as it
@@ -104,15 +104,15 @@ type settingState struct {
 	retryAt, pause int
 	// readable reports whether this setting can be read from the client. Some clients accept a value but do not return it.
 	readable bool
-	fault    fault
+	fault    faultTracker
 }
 
-func newConfigurer(s *sharer) *configurer {
-	c := &configurer{sharer: s, inherited: map[string]bool{}}
+func newSettingsSyncer(s *shareReporter) *settingsSyncer {
+	c := &settingsSyncer{shareReporter: s, inherited: map[string]bool{}}
 	for name := range settingCount {
 		c.states[name] = settingState{
-			setting: name, failed: map[string]error{}, doubted: map[string]bool{}, written: map[string]bool{},
-			fault: fault{what: name.String() + " update"},
+			setting: name, failed: map[string]error{}, mustWrite: map[string]bool{}, written: map[string]bool{},
+			fault: faultTracker{what: name.String() + " update"},
 		}
 	}
 	return c
@@ -121,29 +121,29 @@ func newConfigurer(s *sharer) *configurer {
 // track records which of the pod's assigned keys (share) the client has loaded. Both lists must be sorted. Each newly loaded
 // key is queued for a check of its settings. That includes a key that the client had before, because only some clients keep
 // the settings of a removed key.
-func (c *configurer) track(loaded, share []string) {
+func (c *settingsSyncer) track(loaded, share []string) {
 	keys := share
 	if !slices.Equal(loaded, share) {
-		keys = slices.DeleteFunc(slices.Clone(share), func(key string) bool { return !has(loaded, key) })
+		keys = slices.DeleteFunc(slices.Clone(share), func(key string) bool { return !sortedContains(loaded, key) })
 	}
 	if slices.Equal(keys, c.keys) {
 		return
 	}
-	removed := func(key string) bool { return !has(keys, key) }
+	removed := func(key string) bool { return !sortedContains(keys, key) }
 	for i := range c.states {
 		s := &c.states[i]
 		s.unchecked = slices.DeleteFunc(s.unchecked, removed)
 		s.retries = slices.DeleteFunc(s.retries, removed)
 		maps.DeleteFunc(s.failed, func(key string, _ error) bool { return removed(key) })
-		maps.DeleteFunc(s.doubted, func(key string, _ bool) bool { return removed(key) })
+		maps.DeleteFunc(s.mustWrite, func(key string, _ bool) bool { return removed(key) })
 	}
 	maps.DeleteFunc(c.inherited, func(key string, _ bool) bool { return removed(key) })
 	for _, key := range keys {
-		if !has(c.keys, key) {
+		if !sortedContains(c.keys, key) {
 			// An earlier run of the proxy may have added the key and stopped. The fee recipient is worth a write for that. So is the
 			// graffiti, which proxies before 0.7.0 did not pad.
-			c.states[feeRecipient].doubted[key] = true
-			c.states[graffiti].doubted[key] = true
+			c.states[feeRecipient].mustWrite[key] = true
+			c.states[graffiti].mustWrite[key] = true
 			c.check(key)
 		}
 	}
@@ -151,7 +151,7 @@ func (c *configurer) track(loaded, share []string) {
 }
 
 // check queues a key for a check of each setting for which the pool has a value, or once had one.
-func (c *configurer) check(key string) {
+func (c *settingsSyncer) check(key string) {
 	for i := range c.states {
 		if s := &c.states[i]; (s.want != "" || len(s.former) > 0) && s.failed[key] == nil {
 			s.unchecked = append(s.unchecked, key)
@@ -159,33 +159,33 @@ func (c *configurer) check(key string) {
 	}
 }
 
-// doubt makes the next check of these keys write their settings, whatever the client returns.
-func (c *configurer) doubt(keys ...string) {
+// forceWrite makes the next check of these keys write their settings, whatever the client returns.
+func (c *settingsSyncer) forceWrite(keys ...string) {
 	for _, key := range keys {
 		for i := range c.states {
-			c.states[i].doubted[key] = true
+			c.states[i].mustWrite[key] = true
 		}
 	}
 }
 
 // checkRefused queues the keys whose registration the cluster has refused. It waits until the queues are empty, so that a client
 // that keeps repeating its registrations cannot make them grow.
-func (c *configurer) checkRefused() {
+func (c *settingsSyncer) checkRefused() {
 	for i := range c.states {
 		if len(c.states[i].unchecked) > 0 {
 			return
 		}
 	}
 	for _, key := range c.takeRefusedKeys() {
-		if has(c.keys, key) {
-			c.doubt(key)
+		if sortedContains(c.keys, key) {
+			c.forceWrite(key)
 			c.check(key)
 		}
 	}
 }
 
 // checkAll queues all keys, because the client may have restarted and lost their settings.
-func (c *configurer) checkAll() {
+func (c *settingsSyncer) checkAll() {
 	c.probeAt = 0
 	c.scheduleAt = 0
 	for i := range c.states {
@@ -200,7 +200,7 @@ func (c *configurer) checkAll() {
 // configure applies the pool's settings to the next batch of keys, and reports whether it made progress. It returns an error
 // while the fee recipient cannot be set for some key. Failures of the other settings are only reported, because Prysm refuses a
 // gas limit unless it uses builders, and older clients have no endpoint for graffiti or builders.
-func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
+func (c *settingsSyncer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
 	wanted := [settingCount]string{feeRecipient: share.FeeRecipient, graffiti: share.Graffiti, builders: share.BuilderConfig}
 	if share.GasLimit != 0 {
@@ -218,7 +218,7 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 	}
 	for i := range c.states {
 		s := &c.states[i]
-		progress = c.work(ctx, s) || progress
+		progress = c.applyPending(ctx, s) || progress
 		if ctx.Err() != nil {
 			return false, ctx.Err()
 		}
@@ -235,7 +235,7 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 }
 
 // recordFailures records for the pod's reports each setting that cannot be applied.
-func (c *configurer) recordFailures() {
+func (c *settingsSyncer) recordFailures() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.findings.BuildersError = ""
@@ -257,7 +257,7 @@ func (c *configurer) recordFailures() {
 
 // sampleDiffers reports whether the settings of a sample key differ from the pool's. The keys take turns as the sample. This
 // detects changes by other programs, and a client that restarted so quickly that no request failed.
-func (c *configurer) sampleDiffers(ctx context.Context) bool {
+func (c *settingsSyncer) sampleDiffers(ctx context.Context) bool {
 	if len(c.keys) == 0 {
 		return false
 	}
@@ -278,8 +278,8 @@ func (c *configurer) sampleDiffers(ctx context.Context) bool {
 	return false
 }
 
-// work applies a setting to unchecked keys, or else retries failed ones. It reports whether it made progress.
-func (c *configurer) work(ctx context.Context, s *settingState) bool {
+// applyPending applies a setting to unchecked keys, or else retries failed ones. It reports whether it made progress.
+func (c *settingsSyncer) applyPending(ctx context.Context, s *settingState) bool {
 	if len(s.unchecked) == 0 {
 		return c.retry(ctx, s)
 	}
@@ -307,7 +307,7 @@ func (c *configurer) work(ctx context.Context, s *settingState) bool {
 
 // retry applies the setting again to the keys for which it has failed, in round-robin order. It stops at the first failure. So
 // if the validator client refuses the setting for all keys, each retry tries only one key.
-func (c *configurer) retry(ctx context.Context, s *settingState) (progress bool) {
+func (c *settingsSyncer) retry(ctx context.Context, s *settingState) (progress bool) {
 	if c.rounds < s.retryAt {
 		return false
 	}
@@ -333,14 +333,14 @@ var errOtherValue = errors.New("change it in the client's own settings")
 
 // apply sets one setting of a key to the pool's value. If the pool no longer has a value, apply deletes the pool's earlier
 // value from the client.
-func (c *configurer) apply(ctx context.Context, s *settingState, key string) error {
+func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string) error {
 	if s.want == "" {
 		return c.deleteFormer(ctx, s, key)
 	}
 	value, readErr := c.read(ctx, s, key)
 	matches := func(pool string) bool { return s.setting.equal(value, pool) }
 	equal := readErr == nil && matches(s.want)
-	needless := equal && !s.doubted[key]
+	needless := equal && !s.mustWrite[key]
 	if s.setting == feeRecipient {
 		c.inherited[key] = needless
 	}
@@ -361,7 +361,7 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 		return fmt.Errorf("set the %s to %.100q: %w", s.setting, s.want, err)
 	}
 	s.written[key] = true
-	delete(s.doubted, key)
+	delete(s.mustWrite, key)
 	// Read the value back, because a client can accept a value and still prefer the one in its configuration file.
 	value, readErr = c.read(ctx, s, key)
 	s.readable = readErr == nil
@@ -376,7 +376,7 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 
 // write sends the pool's value. It pads a graffiti with the zero bytes that the block has anyway, because Prysm passes it on as it
 // is, and its beacon node's REST API builds no block with a shorter one. A client that rejects the padding gets the plain text.
-func (c *configurer) write(ctx context.Context, s *settingState, key string) error {
+func (c *settingsSyncer) write(ctx context.Context, s *settingState, key string) error {
 	if s.setting == graffiti && len(s.want) < graffitiBytes {
 		err := c.keymanager.setSetting(ctx, key, graffiti, s.want+strings.Repeat("\x00", graffitiBytes-len(s.want)))
 		if statusOf(err) != http.StatusBadRequest {
@@ -387,14 +387,14 @@ func (c *configurer) write(ctx context.Context, s *settingState, key string) err
 }
 
 // deleteFormer deletes a key's setting from the client, unless the operator has set it.
-func (c *configurer) deleteFormer(ctx context.Context, s *settingState, key string) error {
+func (c *settingsSyncer) deleteFormer(ctx context.Context, s *settingState, key string) error {
 	value, err := c.read(ctx, s, key)
 	if err != nil && statusOf(err) == 0 && !errors.Is(err, errNoValue) {
 		// The client did not answer, so the value may be the operator's own.
 		return fmt.Errorf("read the %s: %w", s.setting, err)
 	}
 	isFormer := slices.ContainsFunc(s.former, func(pool string) bool { return s.setting.equal(value, pool) })
-	mayHideFormer := s.doubted[key] && s.written[key]
+	mayHideFormer := s.mustWrite[key] && s.written[key]
 	if err == nil && !isFormer && !mayHideFormer {
 		return nil
 	}
@@ -409,7 +409,7 @@ func (c *configurer) deleteFormer(ctx context.Context, s *settingState, key stri
 // prepareForGraffiti works around a problem in Prysm, and must run before a key's graffiti is first set. If graffiti is the
 // first setting that Prysm stores for a key, the key does not get the default builder settings, and Prysm refuses its gas
 // limit from then on. So if the client may have stored nothing for the key yet, this function stores the fee recipient first.
-func (c *configurer) prepareForGraffiti(ctx context.Context, key string) {
+func (c *settingsSyncer) prepareForGraffiti(ctx context.Context, key string) {
 	if address := c.states[feeRecipient].want; address != "" && c.inherited[key] {
 		// The error is ignored, because the client already uses this fee recipient for the key.
 		_ = c.keymanager.setSetting(ctx, key, feeRecipient, address)
@@ -417,7 +417,7 @@ func (c *configurer) prepareForGraffiti(ctx context.Context, key string) {
 	}
 }
 
-func (c *configurer) read(ctx context.Context, s *settingState, key string) (string, error) {
+func (c *settingsSyncer) read(ctx context.Context, s *settingState, key string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.slot())
 	defer cancel()
 	value, err := c.keymanager.getSetting(ctx, key, s.setting)

@@ -60,10 +60,10 @@ func TestOnlyARefusedRegistrationWritesTheSettingsAgain(t *testing.T) {
 	l.steps(1)
 	for _, kind := range []string{registrationType, preferencesType} {
 		for range 3 {
-			l.sawRequest(clientRequest{key: "0xa", kind: kind, refused: true})
-			l.sawRequest(clientRequest{key: "0xb", kind: kind})
-			l.sawRequest(clientRequest{key: "0xb", kind: attestationType, refused: true})
-			l.sawRequest(clientRequest{key: "0xc", kind: kind, refused: true})
+			l.recordRequest(clientRequest{key: "0xa", kind: kind, refused: true})
+			l.recordRequest(clientRequest{key: "0xb", kind: kind})
+			l.recordRequest(clientRequest{key: "0xb", kind: attestationType, refused: true})
+			l.recordRequest(clientRequest{key: "0xc", kind: kind, refused: true})
 		}
 		require.Equal(t, []string{"set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
 	}

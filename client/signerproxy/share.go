@@ -47,8 +47,8 @@ var (
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
-// sharer reports the validator client's state to the cluster. Each answer tells it which keys are assigned to the pod (the
-// pod's share). The client receives these keys through its keymanager API (see loader), or by polling publicKeys.
+// shareReporter reports the validator client's state to the cluster. Each answer tells it which keys are assigned to the pod (the
+// pod's share). The client receives these keys through its keymanager API (see keyLoader), or by polling publicKeys.
 //
 // Three latches record the pod's progress, and none is ever reset:
 //
@@ -56,7 +56,7 @@ var (
 //   - leaving is set by a request to [LeavePath], or when the proxy of a pod in a pool is told to stop.
 //   - done is set when the client may stop. For a pod that is leaving, that is when other pods serve its keys, the client is
 //     down, the cluster refuses the pod, or four epochs have passed. A pod that has joined no pool does not wait.
-type sharer struct {
+type shareReporter struct {
 	ShareConfig
 
 	proxy *Proxy
@@ -103,15 +103,15 @@ type sharer struct {
 	// lastRequest is the time of the client's last request. It is set only for a client that polls.
 	lastRequest time.Time
 	// clientFault says why the client counts as down, and answerFault says why the last report failed.
-	clientFault, answerFault fault
+	clientFault, answerFault faultTracker
 }
 
-func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
-	s = &sharer{
+func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
+	s = &shareReporter{
 		ShareConfig: cfg, proxy: p, log: p.cfg.Logger, every: time.Second,
 		reportNow: make(chan struct{}, 1), loadNow: make(chan struct{}, 1), joined: newLatch(), leaving: newLatch(), done: newLatch(),
 		share:       wire.PoolShare{SecondsPerSlot: 12, SlotsPerEpoch: 32},
-		clientFault: fault{what: "key loading", err: errNoPoll}, answerFault: fault{what: "share request", err: errNoAnswer},
+		clientFault: faultTracker{what: "key loading", err: errNoPoll}, answerFault: faultTracker{what: "share request", err: errNoAnswer},
 	}
 	s.refusedKeys = map[string]bool{}
 	s.findings.Checked = true
@@ -135,12 +135,12 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 
 // run reports to the cluster and loads keys until stop is canceled. If the pod is in a shared pool, run then waits for other
 // pods to take over its keys, and reports that the pod has left.
-func (s *sharer) run(stop context.Context) {
+func (s *shareReporter) run(stop context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	var group sync.WaitGroup
 	group.Go(func() {
 		if s.keymanager != nil {
-			l := newLoader(s)
+			l := newKeyLoader(s)
 			// Check the client before the first report, so that a restarted proxy does not report a working client as down.
 			l.round(ctx)
 			group.Go(func() { l.run(ctx) })
@@ -170,27 +170,27 @@ func (s *sharer) run(stop context.Context) {
 	}
 }
 
-// restingPause is the longest time between two reports, as a multiple of the usual one.
-const restingPause = 3
+// maxReportPauseFactor is the longest time between two reports, as a multiple of the usual one.
+const maxReportPauseFactor = 3
 
-// reportPause returns the time until the next report, unless the client changes before. A ready pod that hands over no keys has
-// nothing to tell, but still reports four times in the slot after which it would count as silent.
+// reportPause returns the time until the next report, unless the client changes before. A ready pod that transfers no keys has
+// no change to report, but still reports four times in the slot after which it would count as silent.
 //
-// A client that still has a key beyond its share is not at rest. A new leader allows that key only after the pod's next report,
-// and a signing request cannot wait for as long as restingPause.
-func (s *sharer) reportPause() time.Duration {
+// A client that still has a key beyond its share is not stable. A new leader allows that key only after the pod's next report,
+// and a signing request cannot wait for the longer pause.
+func (s *shareReporter) reportPause() time.Duration {
 	slot := s.slot()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current && s.share.Ready && s.share.Covered && slices.Equal(s.loaded, s.share.Keys) {
-		return max(s.every, min(slot/4, restingPause*s.every))
+		return max(s.every, min(slot/4, maxReportPauseFactor*s.every))
 	}
 	return s.every
 }
 
 // awaitTakeover marks the pod as leaving, and waits up to four epochs until other pods serve its keys. It returns earlier
 // if this pod can no longer serve them.
-func (s *sharer) awaitTakeover(ctx context.Context) {
+func (s *shareReporter) awaitTakeover(ctx context.Context) {
 	s.leaving.set()
 	if !s.joined.isSet() {
 		return
@@ -204,20 +204,20 @@ func (s *sharer) awaitTakeover(ctx context.Context) {
 	s.log.Warn("other pods did not take over all keys in four epochs", "pool", s.Pool)
 }
 
-func (s *sharer) slot() time.Duration {
+func (s *shareReporter) slot() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(s.share.SecondsPerSlot) * time.Second
 }
 
-func (s *sharer) epoch() time.Duration {
+func (s *shareReporter) epoch() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(s.share.SecondsPerSlot*s.share.SlotsPerEpoch) * time.Second
 }
 
 // report sends the client's state to the cluster and stores the answer.
-func (s *sharer) report(ctx context.Context) {
+func (s *shareReporter) report(ctx context.Context) {
 	r := s.nextReport()
 	// Do not cancel the request at shutdown. A canceled report could still reach the cluster after the final report that the
 	// pod has left, and would put the pod back into its pool.
@@ -260,7 +260,7 @@ func (s *sharer) report(ctx context.Context) {
 	}
 }
 
-func (s *sharer) nextReport() wire.PoolPodReport {
+func (s *shareReporter) nextReport() wire.PoolPodReport {
 	epoch := s.epoch()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,7 +295,7 @@ func (s *sharer) nextReport() wire.PoolPodReport {
 var errRefused = errors.New("the cluster refuses this pod")
 
 // send adds the pod's pool, node and group to a report, and posts it.
-func (s *sharer) send(ctx context.Context, report wire.PoolPodReport) (wire.PoolShare, error) {
+func (s *shareReporter) send(ctx context.Context, report wire.PoolPodReport) (wire.PoolShare, error) {
 	report.Pool = s.Pool
 	report.Node = s.Node
 	report.Group = s.Group
@@ -309,14 +309,14 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 	if err != nil {
 		return share, err
 	}
-	a, err := p.ask(ctx, r, body, summary{})
+	a, err := p.ask(ctx, r, body, requestSummary{})
 	switch {
 	case err != nil:
 		return share, fmt.Errorf("no signer answered: %w", err)
 	case a.status >= http.StatusInternalServerError || a.status == http.StatusTooManyRequests:
-		return share, fmt.Errorf("the cluster is unavailable: %.1000s", reasonIn(a.body))
+		return share, fmt.Errorf("the cluster is unavailable: %.1000s", parseReason(a.body))
 	case a.status != http.StatusOK:
-		return share, fmt.Errorf("%w with status %d: %.1000s", errRefused, a.status, reasonIn(a.body))
+		return share, fmt.Errorf("%w with status %d: %.1000s", errRefused, a.status, parseReason(a.body))
 	}
 	if json.Unmarshal(a.body, &share) != nil || share.SecondsPerSlot < 1 || share.SlotsPerEpoch < 1 {
 		return wire.PoolShare{}, fmt.Errorf("the signer's answer is not a share: %.100q", a.body)
@@ -326,7 +326,7 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 
 // setLoaded records the keys that the client has, which must be sorted, and updates loadedVersion. An empty list gets the
 // version "", to match what the leader returns for an unknown pod. The caller holds the lock.
-func (s *sharer) setLoaded(keys []string) {
+func (s *shareReporter) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return
 	}
@@ -335,7 +335,7 @@ func (s *sharer) setLoaded(keys []string) {
 		waits, known := s.waiting[key]
 		waiting[key] = waits || !known
 	}
-	maps.DeleteFunc(s.reimport.lastSync, func(key string, _ time.Time) bool { return !has(keys, key) })
+	maps.DeleteFunc(s.reimport.lastSync, func(key string, _ time.Time) bool { return !sortedContains(keys, key) })
 	s.loaded = keys
 	s.waiting = waiting
 	s.loadedVersion = ""
@@ -347,7 +347,7 @@ func (s *sharer) setLoaded(keys []string) {
 }
 
 // setClientFault records whether the client works, and triggers a report if that has changed. The caller holds the lock.
-func (s *sharer) setClientFault(err error) {
+func (s *shareReporter) setClientFault(err error) {
 	if (err == nil) != (s.clientFault.err == nil) {
 		wake(s.reportNow)
 	}

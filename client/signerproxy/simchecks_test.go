@@ -10,9 +10,9 @@ import (
 func (s *simulation) lately(slot uint64) bool { return slot/simSlots+1 >= s.slot/simSlots }
 
 func (p *simPod) isGiven(key string) bool {
-	p.sharer.mu.Lock()
-	defer p.sharer.mu.Unlock()
-	return slices.Contains(p.sharer.share.Keys, key)
+	p.reporter.mu.Lock()
+	defer p.reporter.mu.Unlock()
+	return slices.Contains(p.reporter.share.Keys, key)
 }
 
 // checkRemoval checks that another pod does the duties of a key that is removed from a working pod.
@@ -107,7 +107,7 @@ func (h *history) checkRecoveries() {
 		if h.slot != p.disturbed+3*simSlots || !h.hasSettledKey(p) {
 			continue
 		}
-		if reason := p.sharer.notReady(); state != "ready" || reason != "" {
+		if reason := p.reporter.notReady(); state != "ready" || reason != "" {
 			h.failf("%s is %s three epochs after its last fault: %s", p.id.GetName(), state, reason)
 		}
 	}

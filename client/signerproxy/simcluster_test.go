@@ -73,11 +73,11 @@ type simulation struct {
 
 // simPod is a proxy with its client.
 type simPod struct {
-	id     *fsmpb.Pod
-	node   int
-	client *simClient
-	sharer *sharer
-	stop   func()
+	id       *fsmpb.Pod
+	node     int
+	client   *simClient
+	reporter *shareReporter
+	stop     func()
 	// A bad pod's requests are never signed. A pod that has ended was killed or has left.
 	bad, noBeacon, paused, leaving, ended bool
 	// attested is the slot of the last answered attestation, and disturbed the last slot in which a fault affected the pod.
@@ -178,7 +178,7 @@ func (s *simulation) lead(i int) {
 	s.stopLeader = cancel
 	// Real proxies report twice as often, and a request waits for that.
 	for _, p := range s.pods {
-		wake(p.sharer.reportNow)
+		wake(p.reporter.reportNow)
 	}
 }
 
@@ -197,17 +197,17 @@ func (s *simulation) startPod(clientName string, bad bool) *simPod {
 		cfg.Group = s.groups[s.random.IntN(len(s.groups))]
 	}
 	var err error
-	p.sharer, err = newSharer(&Proxy{cfg: Config{Logger: slog.New(slog.DiscardHandler)}}, cfg)
+	p.reporter, err = newShareReporter(&Proxy{cfg: Config{Logger: slog.New(slog.DiscardHandler)}}, cfg)
 	require.NoError(s.t, err)
-	p.sharer.keymanager = p.client
-	p.sharer.every = simSlotTime
-	p.sharer.post = func(ctx context.Context, r wire.PoolPodReport) (wire.PoolShare, error) { return s.report(ctx, p, r) }
+	p.reporter.keymanager = p.client
+	p.reporter.every = simSlotTime
+	p.reporter.post = func(ctx context.Context, r wire.PoolPodReport) (wire.PoolShare, error) { return s.report(ctx, p, r) }
 	ctx, stop := context.WithCancel(s.t.Context())
 	p.stop = stop
 	s.pods = append(s.pods, p)
 	s.logf("%s starts; bad: %t", name, bad)
 	s.running.Go(func() {
-		p.sharer.run(ctx)
+		p.reporter.run(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.logf("%s has ended", name)
@@ -400,5 +400,5 @@ func (s *simulation) answer(r simRequest, signed bool) {
 	} else {
 		p.client.keys[r.key].synced = s.slot
 	}
-	p.sharer.sawRequest(seen)
+	p.reporter.recordRequest(seen)
 }

@@ -193,7 +193,7 @@ func (h *history) stopPod(p *simPod) {
 func (h *history) gentleFault() {
 	pods := h.staying()
 	p := pods[h.random.IntN(len(pods))]
-	allReady := !slices.ContainsFunc(pods, func(p *simPod) bool { return p.sharer.notReady() != "" })
+	allReady := !slices.ContainsFunc(pods, func(p *simPod) bool { return p.reporter.notReady() != "" })
 	leaving := slices.ContainsFunc(h.pods, func(p *simPod) bool { return p.leaving && !p.ended })
 	switch {
 	case p.bad, len(pods) > 1 && allReady && h.random.IntN(2) == 0:
@@ -316,18 +316,18 @@ func (h *history) settle(after string) {
 		h.runSlot()
 	}
 	const settleEpochs = 12
-	unrest := ""
-	restingSince := h.slot
-	for end := h.slot + settleEpochs*simSlots; h.slot < restingSince+2*simSlots; {
+	instability := ""
+	stableSince := h.slot
+	for end := h.slot + settleEpochs*simSlots; h.slot < stableSince+2*simSlots; {
 		missed := h.missed
 		h.runSlot()
 		h.change(func() {
-			if why := h.unrest(); why != "" || h.missed > missed {
-				unrest = why
-				restingSince = h.slot
+			if why := h.instability(); why != "" || h.missed > missed {
+				instability = why
+				stableSince = h.slot
 			}
-			if restingSince >= end {
-				h.failf("the pool is not at rest %d epochs after %s: %d duties were missed just now; %s", settleEpochs, after, h.missed-missed, unrest)
+			if stableSince >= end {
+				h.failf("the pool is not at rest %d epochs after %s: %d duties were missed just now; %s", settleEpochs, after, h.missed-missed, instability)
 			}
 		})
 		if h.t.Failed() {
@@ -336,11 +336,11 @@ func (h *history) settle(after string) {
 	}
 }
 
-// unrest returns "" if every pod is ready, and every key has exactly its copies.
-func (h *history) unrest() string {
+// instability returns "" if every pod is ready, and every key has exactly its copies.
+func (h *history) instability() string {
 	pods := slices.DeleteFunc(slices.Clone(h.pods), func(p *simPod) bool { return p.ended })
 	for _, p := range pods {
-		if reason := p.sharer.notReady(); reason != "" {
+		if reason := p.reporter.notReady(); reason != "" {
 			return p.id.GetName() + ": " + reason
 		}
 	}

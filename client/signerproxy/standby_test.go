@@ -17,21 +17,21 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// greetedNode speaks HTTP/2 with TLS, and reports the connections of greetings and of other requests.
-type greetedNode struct {
+// keepAliveNode speaks HTTP/2 with TLS, and reports the connections of keep-alive requests and of other requests.
+type keepAliveNode struct {
 	*httptest.Server
 
-	greeted, asked chan string
+	keptAlive, asked chan string
 }
 
-func startGreeted(t *testing.T) *greetedNode {
+func startWithKeepAlive(t *testing.T) *keepAliveNode {
 	t.Helper()
-	n := &greetedNode{greeted: make(chan string, 100), asked: make(chan string, 100)}
+	n := &keepAliveNode{keptAlive: make(chan string, 100), asked: make(chan string, 100)}
 	n.Server = porttest.NewUnstartedServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(wire.ClusterHeader, "own")
 		assert.Equal(t, "Bearer token", r.Header.Get("Authorization"))
 		if r.URL.RawQuery == wire.SignerGreeting {
-			n.greeted <- r.RemoteAddr
+			n.keptAlive <- r.RemoteAddr
 		} else {
 			n.asked <- r.RemoteAddr
 		}
@@ -44,9 +44,9 @@ func startGreeted(t *testing.T) *greetedNode {
 
 func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 	t.Parallel()
-	first := startGreeted(t)
-	second := startGreeted(t)
-	third := startGreeted(t)
+	first := startWithKeepAlive(t)
+	second := startWithKeepAlive(t)
+	third := startWithKeepAlive(t)
 	p, err := newPatient(Config{Logger: slog.New(slog.DiscardHandler), Client: client.Config{
 		Servers: []string{first.URL, second.URL, third.URL}, TokenFile: tokenFile(t, "token"),
 		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}),
@@ -59,16 +59,16 @@ func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 	defer stop()
 	standby.Go(func() { p.keepWarm(ctx) })
 
-	<-first.greeted
-	lost := <-second.greeted
+	<-first.keptAlive
+	lost := <-second.keptAlive
 	second.CloseClientConnections() // as in a restart
-	ready := <-second.greeted
+	ready := <-second.keptAlive
 	require.NotEqual(t, lost, ready)
-	require.Empty(t, first.greeted, "its connection holds")
-	require.Empty(t, third.greeted)
+	require.Empty(t, first.keptAlive, "its connection holds")
+	require.Empty(t, third.keptAlive)
 
 	first.Close()
 	require.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, "{}").Code)
 	require.Equal(t, ready, <-second.asked)
-	<-third.greeted
+	<-third.keptAlive
 }

@@ -28,7 +28,7 @@ const (
 
 var errOverloaded = errors.New("the cluster signs fewer attestations than its clients ask for: give its nodes more processor time")
 
-// window limits the attestations in flight while the cluster is overloaded. Without it, the nodes would begin all of them and
+// congestionWindow limits the attestations in flight while the cluster is overloaded. Without it, the nodes would begin all of them and
 // finish none in time. It is in one of these states:
 //
 //	open       There is no limit, so a slot's attestations never wait.
@@ -41,7 +41,7 @@ var errOverloaded = errors.New("the cluster signs fewer attestations than its cl
 //	open → limited       An answer is slow, and the proxy has been busy for burstTime.
 //	limited → shedding   A request has waited for windowWait in vain.
 //	any state → open     For calmTime, no answer was slow and no request found the window full.
-type window struct {
+type congestionWindow struct {
 	mu       sync.Mutex
 	inFlight int
 	// limit is 0 while the window is open.
@@ -56,7 +56,7 @@ type window struct {
 }
 
 // admit waits until an attestation may go to a node. The caller calls leave when the request has ended.
-func (w *window) admit(ctx context.Context) (leave func(signed bool), err error) {
+func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), err error) {
 	place, wait, err := w.enter()
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (w *window) admit(ctx context.Context) (leave func(signed bool), err error)
 }
 
 // enter returns the request's place in the queue, or nil if it need not wait, and how long it may wait.
-func (w *window) enter() (place *list.Element, wait time.Duration, err error) {
+func (w *congestionWindow) enter() (place *list.Element, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -99,7 +99,7 @@ func (w *window) enter() (place *list.Element, wait time.Duration, err error) {
 }
 
 // slowDown lowers the limit after a slow answer, to the number of requests that the node answers in half of slowAnswer.
-func (w *window) slowDown(now time.Time, took time.Duration) {
+func (w *congestionWindow) slowDown(now time.Time, took time.Duration) {
 	if now.Sub(w.busySince) <= burstTime {
 		return
 	}
@@ -112,7 +112,7 @@ func (w *window) slowDown(now time.Time, took time.Duration) {
 }
 
 // withdraw removes a request from the queue. It returns false if the request has been admitted.
-func (w *window) withdraw(place *list.Element, admitted <-chan struct{}, expired bool) bool {
+func (w *congestionWindow) withdraw(place *list.Element, admitted <-chan struct{}, expired bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {
@@ -125,7 +125,7 @@ func (w *window) withdraw(place *list.Element, admitted <-chan struct{}, expired
 	}
 }
 
-func (w *window) leave(sent time.Time, signed bool) {
+func (w *congestionWindow) leave(sent time.Time, signed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -144,16 +144,16 @@ func (w *window) leave(sent time.Time, signed bool) {
 	}
 }
 
-func (w *window) hasRoom() bool { return w.limit == 0 || float64(w.inFlight) < w.limit }
+func (w *congestionWindow) hasRoom() bool { return w.limit == 0 || float64(w.inFlight) < w.limit }
 
-func (w *window) lowestLimit() float64 {
+func (w *congestionWindow) lowestLimit() float64 {
 	if w.shedding {
 		return minWindow / 2
 	}
 	return minWindow
 }
 
-func (w *window) signedBy(node int64) {
+func (w *congestionWindow) signedBy(node int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.signedAt == nil {
@@ -165,7 +165,7 @@ func (w *window) signedBy(node int64) {
 // extraTimeFor returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
 // still signs does not hang, and sending its requests to other nodes too would multiply the load. While the window sheds, a
 // node may even let all requests in flight time out once.
-func (w *window) extraTimeFor(node int64) time.Duration {
+func (w *congestionWindow) extraTimeFor(node int64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch silent := time.Since(w.signedAt[node]); {

@@ -12,7 +12,7 @@ import (
 )
 
 // offer sends requests through the window at a steady rate, and returns how many were answered within totalTime.
-func offer(t *testing.T, w *window, count int, within time.Duration, answer func()) int {
+func offer(t *testing.T, w *congestionWindow, count int, within time.Duration, answer func()) int {
 	t.Helper()
 	var inTime atomic.Int64
 	var all sync.WaitGroup
@@ -42,7 +42,7 @@ func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		const perSecond = 200
 		processor := make(chan struct{}, 1)
-		w := &window{}
+		w := &congestionWindow{}
 		signed := offer(t, w, 2*perSecond*30, 30*time.Second, func() {
 			processor <- struct{}{}
 			<-time.After(time.Second / perSecond)
@@ -62,6 +62,6 @@ func TestWindowOpensAgainAfterAnElection(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		elected := time.Now().Add(1300 * time.Millisecond)
 		answer := func() { <-time.After(max(time.Until(elected), 100*time.Millisecond)) }
-		require.Equal(t, 3000, offer(t, &window{}, 3000, 5*time.Second, answer))
+		require.Equal(t, 3000, offer(t, &congestionWindow{}, 3000, 5*time.Second, answer))
 	})
 }

@@ -157,8 +157,8 @@ func getBlock(number any, result **header) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getBlockByNumber", Args: []any{number, false}, Result: result}
 }
 
-// count returns the contract's number of deposits after a block.
-func (e *endpoint) count(ctx context.Context, block uint64) (uint64, error) {
+// depositCount returns the contract's number of deposits after a block.
+func (e *endpoint) depositCount(ctx context.Context, block uint64) (uint64, error) {
 	var output hexutil.Bytes
 	err := e.call(ctx, rpc.BatchElem{
 		Method: "eth_call", Result: &output,

@@ -55,8 +55,8 @@ func (d Difference) same(e Difference) bool {
 
 // comparison collects differences.
 type comparison struct {
-	books *Books
-	chain *Chain
+	records *Books
+	chain   *Chain
 	// fork is the genesis fork version; signatures are not checked if it is nil.
 	fork    *[4]byte
 	retired map[validator.PublicKey]string // retired has the reason for each retired key.
@@ -67,21 +67,21 @@ type comparison struct {
 // compare returns all differences between the cluster's records and the chain, in a stable order. It checks only the keys in
 // known, because the events of other keys were not read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
-	c := &comparison{books: books, chain: chain, fork: fork, retired: books.retired()}
+	c := &comparison{records: books, chain: chain, fork: fork, retired: books.retired()}
 	c.compareTopUps(known)
 	for key, d := range books.Deposits {
 		if known[key] && onChain(d, chain) {
-			c.deposit(key, d)
+			c.compareDeposit(key, d)
 		}
 	}
 	for _, k := range books.Keys {
 		if key, err := validator.ParsePublicKey(k.Pubkey); err == nil && known[key] {
-			c.key(key, k)
+			c.compareKey(key, k)
 		}
 	}
 	for _, a := range books.Accounts {
 		if a.ChainID == int64(chain.ID) { //nolint:gosec // chain IDs are below 2^63
-			c.account(a)
+			c.compareAccount(a)
 		}
 	}
 	slices.SortFunc(c.found, func(a, b Difference) int {
@@ -94,67 +94,67 @@ func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, for
 // onChain reports whether a deposit was signed for this chain, or is not signed for any chain yet.
 func onChain(d wire.Deposit, c *Chain) bool { return d.ChainID == 0 || uint64(d.ChainID) == c.ID } //nolint:gosec // not negative
 
-func (c *comparison) differ(kind Kind, key validator.PublicKey, format string, args ...any) {
+func (c *comparison) addDifference(kind Kind, key validator.PublicKey, format string, args ...any) {
 	c.found = append(c.found, Difference{Kind: kind, Pubkey: key.String(), Detail: fmt.Sprintf(format, args...)})
 }
 
-// deposit compares one deposit with the events for its key.
-func (c *comparison) deposit(key validator.PublicKey, d wire.Deposit) {
+// compareDeposit compares one deposit with the events for its key.
+func (c *comparison) compareDeposit(key validator.PublicKey, d wire.Deposit) {
 	var ours []Event
 	for _, e := range c.events(key) {
 		switch tx := c.chain.Transactions[e.TxHash]; {
 		case slices.ContainsFunc(d.Attempts, func(a wire.Attempt) bool { return sameHash(a.TxHash, e.TxHash) }):
 			ours = append(ours, e)
-			c.event(key, d, e)
-		case c.pays(tx.From):
-			c.differ(PaidTwice, key, "unrecorded transaction %s in block %d, nonce %d of funding account %s",
+			c.compareEvent(key, d, e)
+		case c.isFundingAccount(tx.From):
+			c.addDifference(PaidTwice, key, "unrecorded transaction %s in block %d, nonce %d of funding account %s",
 				e.TxHash, e.BlockNumber, tx.Nonce, tx.From)
 		case c.retired[key] == retiredForeign:
 			// The cluster knows about this deposit and has retired the key.
 		default:
-			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
+			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if len(ours) > 1 {
-		c.differ(PaidTwice, key, "%d recorded attempts are on the chain", len(ours))
+		c.addDifference(PaidTwice, key, "%d recorded attempts are on the chain", len(ours))
 	}
 	if len(ours) == 0 && (d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal) {
-		c.differ(NotOnChain, key, "the deposit is %s in transaction %s, block %d, but has no DepositEvent", d.State, d.TxHash, d.BlockNumber)
+		c.addDifference(NotOnChain, key, "the deposit is %s in transaction %s, block %d, but has no DepositEvent", d.State, d.TxHash, d.BlockNumber)
 	}
 }
 
-// event compares the cluster's record of a deposit with the DepositEvent that one of the deposit's transactions emitted.
-func (c *comparison) event(key validator.PublicKey, d wire.Deposit, e Event) {
+// compareEvent compares the cluster's record of a deposit with the DepositEvent that one of the deposit's transactions emitted.
+func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Event) {
 	if uint64(d.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
-		c.differ(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
+		c.addDifference(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
 	}
 	if !strings.EqualFold(d.WithdrawalCredentials, e.Credentials.String()) {
-		c.differ(OtherDeposit, key, "recorded withdrawal credentials %s, on chain %s", d.WithdrawalCredentials, e.Credentials)
+		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, on chain %s", d.WithdrawalCredentials, e.Credentials)
 	}
 	if signature := fmt.Sprintf("0x%x", e.Signature[:]); !strings.EqualFold(d.Signature, signature) {
-		c.differ(OtherDeposit, key, "recorded signature %s, on chain %s", d.Signature, signature)
+		c.addDifference(OtherDeposit, key, "recorded signature %s, on chain %s", d.Signature, signature)
 	}
 	if c.fork != nil {
 		if err := e.Verify(*c.fork); err != nil {
-			c.differ(InvalidSignature, key, "%v", err)
+			c.addDifference(InvalidSignature, key, "%v", err)
 		}
 	}
 	tx := c.chain.Transactions[e.TxHash]
 	if !strings.EqualFold(d.Account, tx.From.Hex()) || uint64(d.Nonce) != tx.Nonce { //nolint:gosec // not negative
-		c.differ(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d",
+		c.addDifference(OtherPlace, key, "recorded account %s and nonce %d, transaction %s has account %s and nonce %d",
 			d.Account, d.Nonce, e.TxHash, tx.From, tx.Nonce)
 	}
 	included := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal
 	//nolint:gosec // not negative
 	if included && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) {
-		c.differ(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
+		c.addDifference(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
 			d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
 	}
 }
 
-// pays reports whether the address is one of the cluster's funding accounts.
-func (c *comparison) pays(account common.Address) bool {
-	return slices.ContainsFunc(c.books.Accounts, func(a wire.FundingAccount) bool {
+// isFundingAccount reports whether the address is one of the cluster's funding accounts.
+func (c *comparison) isFundingAccount(account common.Address) bool {
+	return slices.ContainsFunc(c.records.Accounts, func(a wire.FundingAccount) bool {
 		return a.ChainID == int64(c.chain.ID) && strings.EqualFold(a.Address, account.Hex()) //nolint:gosec // chain IDs are below 2^63
 	})
 }
@@ -165,29 +165,29 @@ func sameHash(text string, hash common.Hash) bool { return strings.EqualFold(tex
 // transaction hashes in c.topUps, so that the other checks do not mistake a top-up for a second deposit.
 func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 	c.topUps = make(map[common.Hash]bool)
-	for _, s := range c.books.StakeChanges {
+	for _, s := range c.records.StakeChanges {
 		key, err := validator.ParsePublicKey(s.Operation.Pubkey)
 		//nolint:gosec // not negative
 		if err == nil && known[key] && s.Operation.Kind == wire.StakeOperationKindTopUp && uint64(s.ChainID) == c.chain.ID {
-			c.topUp(key, s)
+			c.compareTopUp(key, s)
 		}
 	}
 }
 
-func (c *comparison) topUp(key validator.PublicKey, s wire.StakeChange) {
+func (c *comparison) compareTopUp(key validator.PublicKey, s wire.StakeChange) {
 	at := slices.IndexFunc(c.chain.Events[key], func(e Event) bool {
 		return sameHash(s.TxHash, e.TxHash) || slices.ContainsFunc(s.Attempts, func(a wire.Attempt) bool { return sameHash(a.TxHash, e.TxHash) })
 	})
 	if at < 0 {
 		if s.State == wire.StakeChangeStateFinal {
-			c.differ(NotOnChain, key, "top-up %s is final in transaction %s, block %d, but has no DepositEvent", s.ID, s.TxHash, s.BlockNumber)
+			c.addDifference(NotOnChain, key, "top-up %s is final in transaction %s, block %d, but has no DepositEvent", s.ID, s.TxHash, s.BlockNumber)
 		}
 		return
 	}
 	e := c.chain.Events[key][at]
 	c.topUps[e.TxHash] = true
 	if uint64(s.Operation.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
-		c.differ(OtherDeposit, key, "top-up %s: recorded %d gwei, on chain %d", s.ID, s.Operation.AmountGwei, e.AmountGwei)
+		c.addDifference(OtherDeposit, key, "top-up %s: recorded %d gwei, on chain %d", s.ID, s.Operation.AmountGwei, e.AmountGwei)
 	}
 }
 

@@ -9,42 +9,42 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// key checks that a key's state agrees with its deposit record and its DepositEvents. The details of the cluster's own
-// deposits are checked separately, by comparison.deposit.
-func (c *comparison) key(key validator.PublicKey, k wire.Key) {
-	d, ours := c.books.Deposits[key]
+// compareKey checks that a key's state agrees with its deposit record and its DepositEvents. The details of the cluster's own
+// deposits are checked separately, by comparison.compareDeposit.
+func (c *comparison) compareKey(key validator.PublicKey, k wire.Key) {
+	d, ours := c.records.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
 	events := c.events(key)
 	switch {
 	case ours && !onChain(d, c.chain):
 		if usable {
-			c.differ(NotOnChain, key, "the key is %s, but its deposit is on chain %d", k.State, d.ChainID)
+			c.addDifference(NotOnChain, key, "the key is %s, but its deposit is on chain %d", k.State, d.ChainID)
 		}
-		c.foreign(key, events, false)
+		c.compareUnrecordedEvents(key, events, false)
 	case ours:
 		if usable && d.State != wire.DepositStateFinal {
-			c.differ(NotPaid, key, "the key is %s, but its deposit is %s", k.State, d.State)
+			c.addDifference(NotPaid, key, "the key is %s, but its deposit is %s", k.State, d.State)
 		}
 		if k.WithdrawalCredentials != "" && d.WithdrawalCredentials != "" &&
 			!strings.EqualFold(k.WithdrawalCredentials, d.WithdrawalCredentials) {
-			c.differ(OtherDeposit, key, "the key has the withdrawal credentials %s, its deposit %s",
+			c.addDifference(OtherDeposit, key, "the key has the withdrawal credentials %s, its deposit %s",
 				k.WithdrawalCredentials, d.WithdrawalCredentials)
 		}
 	case k.External && k.RetiredReason != retiredForeign:
-		c.external(key, k, events)
+		c.compareExternalKey(key, k, events)
 	case k.Adopted != (wire.Stake{}):
-		c.adopted(key, k, events)
+		c.compareAdoptedKey(key, k, events)
 	case k.Imported && len(events) == 0:
 		if !c.chain.mayPrecedeEvents(k) {
-			c.differ(NotOnChain, key, "the imported key has no DepositEvent; "+
+			c.addDifference(NotOnChain, key, "the imported key has no DepositEvent; "+
 				"a genesis validator is recognized only if the servers have --beacon-api")
 		}
 	case k.Imported || k.RetiredReason == retiredForeign:
-		c.foreign(key, events, true)
+		c.compareUnrecordedEvents(key, events, true)
 	case usable:
-		c.differ(NotPaid, key, "the key is %s, but the cluster has no deposit for it", k.State)
+		c.addDifference(NotPaid, key, "the key is %s, but the cluster has no deposit for it", k.State)
 	default:
-		c.foreign(key, events, false)
+		c.compareUnrecordedEvents(key, events, false)
 	}
 }
 
@@ -53,49 +53,49 @@ func inUse(k wire.Key) bool {
 	return k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
 }
 
-// external checks a key whose deposit is paid by another party. The key's first valid deposit sets the withdrawal
+// compareExternalKey checks a key whose deposit is paid by another party. The key's first valid deposit sets the withdrawal
 // credentials, and later deposits are top-ups.
-func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Event) {
-	c.foreign(key, events, true)
+func (c *comparison) compareExternalKey(key validator.PublicKey, k wire.Key, events []Event) {
+	c.compareUnrecordedEvents(key, events, true)
 	credentials := cmp.Or(k.WithdrawalCredentials, k.Adopted.WithdrawalCredentials)
 	first := slices.IndexFunc(events, func(e Event) bool { return c.fork == nil || e.Verify(*c.fork) == nil })
 	usedAsPaid := inUse(k) && !k.NoDeposit
-	restsAsPaid := k.State == wire.KeyStateResting && !k.Imported
+	quarantinedAsPaid := k.State == wire.KeyStateResting && !k.Imported
 	switch {
 	case c.chain.isAtGenesis(k): // The genesis state has set the credentials, so every event is a top-up.
 	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
 		e := events[first]
-		c.differ(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
+		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
 			credentials, e.Credentials, e.TxHash, e.BlockNumber)
 	case first >= 0 || c.chain.mayPrecedeEvents(k):
 	case len(events) > 0:
-		c.differ(InvalidSignature, key, "none of the %d deposits for the key is valid, so their ETH is lost", len(events))
-	case usedAsPaid || restsAsPaid:
-		c.differ(NotPaid, key, "the key is %s, but its payer has made no deposit", k.State)
+		c.addDifference(InvalidSignature, key, "none of the %d deposits for the key is valid, so their ETH is lost", len(events))
+	case usedAsPaid || quarantinedAsPaid:
+		c.addDifference(NotPaid, key, "the key is %s, but its payer has made no deposit", k.State)
 	}
 }
 
 // retiredForeign is the retirement reason that the cluster records when a third party has made a deposit for a key.
 const retiredForeign = "foreign"
 
-// foreign checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from one of
+// compareUnrecordedEvents checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from one of
 // the cluster's funding accounts is always reported as a discrepancy, because it should have been recorded. A third-party
 // deposit is reported too, unless the argument known says that the cluster expects one.
-func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool) {
+func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
-		case c.pays(tx.From):
-			c.differ(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d", tx.From, e.TxHash, e.BlockNumber)
+		case c.isFundingAccount(tx.From):
+			c.addDifference(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d", tx.From, e.TxHash, e.BlockNumber)
 		case !known:
-			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
+			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 }
 
-// adopted checks a key that already had a deposit on the chain when the cluster derived it. It compares the cluster's record
+// compareAdoptedKey checks a key that already had a deposit on the chain when the cluster derived it. It compares the cluster's record
 // of that deposit with the key's events.
-func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event) {
+func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, events []Event) {
 	stake := k.Adopted
 	found := false
 	for _, e := range events {
@@ -108,19 +108,19 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 			//nolint:gosec // not negative
 			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber ||
 				!strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) {
-				c.differ(OtherDeposit, key, "found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
+				c.addDifference(OtherDeposit, key, "found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
 					stake.AmountGwei, stake.WithdrawalCredentials, stake.BlockNumber, e.AmountGwei, e.Credentials, e.BlockNumber)
 			}
-		case c.pays(tx.From):
-			c.differ(PaidTwice, key, "the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d",
+		case c.isFundingAccount(tx.From):
+			c.addDifference(PaidTwice, key, "the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d",
 				tx.From, e.TxHash, e.BlockNumber)
 		default:
-			c.differ(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
+			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if !found && !c.chain.mayPrecedeEvents(k) {
-		c.differ(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
+		c.addDifference(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
 			stake.TxHash, stake.BlockNumber)
 	}
 }

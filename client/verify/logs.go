@@ -41,7 +41,7 @@ func (b *blockRange) succeeded() {
 // nextLogs reads DepositEvents from the start of a block range, covering as many blocks as the execution client accepts in
 // one request. It also returns the number of the last block that it read. Providers refuse large ranges with JSON-RPC
 // errors, HTTP errors or timeouts.
-func (r *reader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
+func (r *chainReader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
 	for attempt := 0; ; {
 		last = min(to, from+r.step.blocks-1)
 		logs, err = r.logs(ctx, from, last)
@@ -66,7 +66,7 @@ func (r *reader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.L
 	}
 }
 
-func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error) {
+func (r *chainReader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error) {
 	var logs []*types.Log
 	err := r.callOnce(ctx, rpc.BatchElem{Method: "eth_getLogs", Result: &logs, Args: []any{map[string]any{
 		"fromBlock": hexutil.Uint64(from), "toBlock": hexutil.Uint64(to),
@@ -86,7 +86,7 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 
 // skipPruned advances s to the first block that the execution client has not pruned, using a binary search. If the skipped
 // blocks had deposits, later checks report them as missing: the event indexes have a gap, or the contract's count is higher.
-func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
+func (r *chainReader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1
 	for first < end {
@@ -106,13 +106,13 @@ func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	if s.next == 0 && r.unproven != "" {
 		// Skipped deposits normally show up later as a gap in the event indexes. Here the number of deposits before the start
 		// block is unknown, so such a gap could not be detected. Fail now instead.
-		return r.missing(s, "the start block is older")
+		return r.missingEventsError(s, "the start block is older")
 	}
 	return nil
 }
 
-// missing returns the error for DepositEvents that the client did not return.
-func (r *reader) missing(s *span, detail string) error {
+// missingEventsError returns the error for DepositEvents that the client did not return.
+func (r *chainReader) missingEventsError(s *span, detail string) error {
 	if s.skipped > 0 {
 		return fmt.Errorf("%w at %s %w before block %d: %s", ErrChain, r.host, ErrPruned, s.skipped, detail)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// use describes what a nonce was used for, according to the cluster's records.
-type use struct {
+// nonceUse describes what a nonce was used for, according to the cluster's records.
+type nonceUse struct {
 	pubkey  string            // pubkey is the key of the deposit. It is empty if no deposit used the nonce.
 	deposit wire.Deposit      // deposit is set if a deposit's current transactions have this nonce.
 	own     bool              // own reports whether deposit is set.
@@ -19,18 +19,18 @@ type use struct {
 	change  wire.StakeChange  // change is set if a stake change used the nonce.
 }
 
-// account checks every nonce of a funding account, from its first deposit on.
-func (c *comparison) account(a wire.FundingAccount) {
-	uses := c.uses(a)
+// compareAccount checks every nonce of a funding account, from its first deposit on.
+func (c *comparison) compareAccount(a wire.FundingAccount) {
+	uses := c.nonceUses(a)
 	used := int64(c.chain.Nonces[common.HexToAddress(a.Address)]) //nolint:gosec // nonces are below 2^63
 	for nonce := a.FirstNonce; nonce < a.NextNonce; nonce++ {
 		switch of := uses[nonce]; {
 		case len(of) == 0:
 			c.nonce(Unexplained, a, nonce, "belongs to no deposit and was not skipped")
 		case len(of) > 1:
-			c.nonce(Unexplained, a, nonce, "belongs to %s and to %s", userOf(of[0]), userOf(of[1]))
+			c.nonce(Unexplained, a, nonce, "belongs to %s and to %s", describeNonceUse(of[0]), describeNonceUse(of[1]))
 		default:
-			c.used(a, nonce, of[0], nonce < used)
+			c.compareNonceUse(a, nonce, of[0], nonce < used)
 		}
 	}
 	if used > a.NextNonce {
@@ -39,13 +39,13 @@ func (c *comparison) account(a wire.FundingAccount) {
 	}
 }
 
-// used compares the recorded use of a nonce with the chain.
-func (c *comparison) used(a wire.FundingAccount, nonce int64, u use, onChain bool) {
+// compareNonceUse compares the recorded use of a nonce with the chain.
+func (c *comparison) compareNonceUse(a wire.FundingAccount, nonce int64, u nonceUse, onChain bool) {
 	included := u.state == wire.DepositStateMined || u.state == wire.DepositStateFinal
 	switch {
 	case u.change.State == wire.StakeChangeStatePending:
 	case !onChain && (included || u.lost || !u.own):
-		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", userOf(u))
+		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", describeNonceUse(u))
 	case onChain && u.own && !included && !c.isIncluded(u.deposit):
 		c.nonce(ForeignTransaction, a, nonce, "used on chain by another transaction than those of the deposit for %s", u.pubkey)
 	}
@@ -65,36 +65,36 @@ func (c *comparison) nonce(kind Kind, a wire.FundingAccount, nonce int64, format
 	c.found = append(c.found, Difference{Kind: kind, Account: a.Address, Nonce: nonce, Detail: fmt.Sprintf(format, args...)})
 }
 
-// uses returns the recorded uses of each nonce of an account.
-func (c *comparison) uses(a wire.FundingAccount) map[int64][]use {
-	uses := make(map[int64][]use)
-	for _, d := range c.books.Deposits {
+// nonceUses returns the recorded uses of each nonce of an account.
+func (c *comparison) nonceUses(a wire.FundingAccount) map[int64][]nonceUse {
+	uses := make(map[int64][]nonceUse)
+	for _, d := range c.records.Deposits {
 		if len(d.Attempts) > 0 && d.ChainID == a.ChainID && strings.EqualFold(d.Account, a.Address) {
-			uses[d.Nonce] = append(uses[d.Nonce], use{pubkey: d.Pubkey, deposit: d, own: true, state: d.State})
+			uses[d.Nonce] = append(uses[d.Nonce], nonceUse{pubkey: d.Pubkey, deposit: d, own: true, state: d.State})
 		}
 		last := int64(-1)
 		for _, l := range d.Losses {
 			if l.Nonce != last && l.ChainID == a.ChainID && strings.EqualFold(l.Account, a.Address) {
 				// All attempts with one nonce are lost together, so they count as one use.
-				uses[l.Nonce] = append(uses[l.Nonce], use{pubkey: d.Pubkey, lost: true})
+				uses[l.Nonce] = append(uses[l.Nonce], nonceUse{pubkey: d.Pubkey, lost: true})
 				last = l.Nonce
 			}
 		}
 	}
-	for _, s := range c.books.StakeChanges {
+	for _, s := range c.records.StakeChanges {
 		if len(s.Attempts) > 0 && s.ChainID == a.ChainID && strings.EqualFold(s.Account, a.Address) {
-			uses[s.Attempts[0].Nonce] = append(uses[s.Attempts[0].Nonce], use{change: s})
+			uses[s.Attempts[0].Nonce] = append(uses[s.Attempts[0].Nonce], nonceUse{change: s})
 		}
 	}
 	for _, r := range a.GivenUp {
 		for nonce := r.First; nonce <= r.Last; nonce++ {
-			uses[nonce] = append(uses[nonce], use{})
+			uses[nonce] = append(uses[nonce], nonceUse{})
 		}
 	}
 	return uses
 }
 
-func userOf(u use) string {
+func describeNonceUse(u nonceUse) string {
 	if u.change.ID != "" {
 		return "stake change " + u.change.ID
 	}

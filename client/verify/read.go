@@ -31,8 +31,8 @@ type span struct {
 	skipped uint64
 }
 
-// reader reads a chain for repeated comparisons. It reads finalized blocks only once.
-type reader struct {
+// chainReader reads a chain for repeated comparisons. It reads finalized blocks only once.
+type chainReader struct {
 	*endpoint
 
 	keys     map[validator.PublicKey]bool
@@ -43,7 +43,7 @@ type reader struct {
 	step     blockRange
 }
 
-func (r *reader) read(ctx context.Context) (*Chain, error) {
+func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 	c, final, err := r.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -72,21 +72,21 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if err := r.extend(ctx, tip, c.Head, c.Head); err != nil {
 		return nil, err
 	}
-	counted, err := r.count(ctx, c.Head)
+	counted, err := r.depositCount(ctx, c.Head)
 	if err != nil {
 		return nil, err
 	}
 	if counted != tip.next {
-		return nil, r.missing(tip, fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
+		return nil, r.missingEventsError(tip, fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
 	}
 	c.Events = tip.events
 	c.Unproven = r.unproven
-	return c, r.details(ctx, c)
+	return c, r.readDetails(ctx, c)
 }
 
 // identify reads the chain's ID, genesis block and head. It also returns the number of the newest finalized block, or 0 if
 // there is none.
-func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err error) {
+func (r *chainReader) identify(ctx context.Context) (c *Chain, final uint64, err error) {
 	var id hexutil.Uint64
 	var genesis, head, finalized *header
 	err = r.call(ctx, rpc.BatchElem{Method: "eth_chainId", Result: &id}, getBlock(uint64(0), &genesis), getBlock("latest", &head))
@@ -107,12 +107,12 @@ func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err erro
 
 // begin returns an empty span that starts at block r.start. It asks the deposit contract how many deposits were made before
 // that block. Deposits are numbered from 0, so the first DepositEvent in the span must have that count as its index.
-func (r *reader) begin(ctx context.Context) (*span, error) {
+func (r *chainReader) begin(ctx context.Context) (*span, error) {
 	s := &span{from: r.start, events: make(map[validator.PublicKey][]Event)}
 	if r.start == 0 {
 		return s, nil
 	}
-	n, err := r.count(ctx, r.start-1)
+	n, err := r.depositCount(ctx, r.start-1)
 	if refused := rpc.Error(nil); errors.As(err, &refused) {
 		r.unproven = fmt.Sprintf("unknown number of deposits before block %d, so earlier events may be missing: %v", r.start, refused)
 		return s, nil
@@ -126,7 +126,7 @@ func (r *reader) begin(ctx context.Context) (*span, error) {
 }
 
 // extend reads the DepositEvents of the blocks in the range [s.from, to] and adds them to s.
-func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
+func (r *chainReader) extend(ctx context.Context, s *span, to, head uint64) error {
 	for s.from <= to {
 		logs, last, err := r.nextLogs(ctx, s.from, to)
 		if err != nil && failureOf(err) == pruned {
@@ -151,7 +151,7 @@ func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 
 // add adds events to the span, and checks that their indexes have no gap. After an error the span is unchanged, so that the
 // blocks can be read again.
-func (r *reader) add(s *span, logs []*types.Log) error {
+func (r *chainReader) add(s *span, logs []*types.Log) error {
 	next := s.next
 	var ours []Event
 	for _, log := range logs {
@@ -163,7 +163,7 @@ func (r *reader) add(s *span, logs []*types.Log) error {
 			next = event.Index
 		}
 		if event.Index != next {
-			return r.missing(s, fmt.Sprintf("expected event index %d, but block %d has %d", next, log.BlockNumber, event.Index))
+			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has %d", next, log.BlockNumber, event.Index))
 		}
 		next++
 		if r.keys[event.PublicKey] {
@@ -180,8 +180,8 @@ func (r *reader) add(s *span, logs []*types.Log) error {
 	return nil
 }
 
-// details reads the transactions of the events, and the accounts' nonces.
-func (r *reader) details(ctx context.Context, c *Chain) error {
+// readDetails reads the transactions of the events, and the accounts' nonces.
+func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 	for _, events := range c.Events {
 		for _, event := range events {
 			c.Transactions[event.TxHash] = Transaction{}

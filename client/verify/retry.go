@@ -28,17 +28,17 @@ const (
 // prunedText matches the errors of Nethermind and Erigon versions that do not use codePruned.
 var prunedText = regexp.MustCompile(`(?i)prun(ed|ing)|(receipts?|data before).* (not |un)available`)
 
-// failure is the kind of a request's error.
-type failure int
+// failureKind is the kind of a request's error.
+type failureKind int
 
 const (
-	refused failure = iota // refused means that the same request would fail again.
-	broken                 // broken means that there was no response, or a server error.
-	limited                // limited means that the provider's rate limit was reached.
+	refused failureKind = iota // refused means that the same request would fail again.
+	broken                     // broken means that there was no response, or a server error.
+	limited                    // limited means that the provider's rate limit was reached.
 	pruned
 )
 
-func failureOf(err error) failure {
+func failureOf(err error) failureKind {
 	if answer, ok := errors.AsType[rpc.Error](err); ok {
 		if answer.ErrorCode() == codePruned || prunedText.MatchString(answer.Error()) {
 			return pruned

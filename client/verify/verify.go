@@ -125,8 +125,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 
 // open connects to the execution client and checks that it is on the chain of the cluster's
 // deposits.
-func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *reader, fork *[4]byte, notes []string, err error) {
-	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
+func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *chainReader, fork *[4]byte, notes []string, err error) {
+	r = &chainReader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {
 		return nil, nil, nil, err
@@ -135,7 +135,7 @@ func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *reader
 		return nil, nil, nil, fmt.Errorf("%w: %s", err, e.host)
 	}
 	fork = cfg.ForkVersion
-	if network, ok := public(chain.ID); ok {
+	if network, ok := publicNetwork(chain.ID); ok {
 		if e.contract == (common.Address{}) {
 			e.contract = network.DepositContract
 		}
@@ -173,7 +173,7 @@ func sameChain(c *Chain, books *Books) error {
 	return nil
 }
 
-func public(chainID uint64) (validator.Network, bool) {
+func publicNetwork(chainID uint64) (validator.Network, bool) {
 	for _, name := range validator.NetworkNames() {
 		if n, err := validator.NetworkByName(name); err == nil && n.ChainID == chainID {
 			return n, true

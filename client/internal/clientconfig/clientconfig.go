@@ -124,7 +124,7 @@ func Text(value string) *yaml.Node {
 
 // Set sets a field of a YAML mapping. It adds the field if it is missing.
 func Set(mapping *yaml.Node, name string, value *yaml.Node) {
-	i := place(mapping, name)
+	i := fieldIndex(mapping, name)
 	if i < 0 {
 		mapping.Content = append(mapping.Content, Text(name), value)
 		return
@@ -136,12 +136,12 @@ func Set(mapping *yaml.Node, name string, value *yaml.Node) {
 
 // Delete removes a field from a YAML mapping.
 func Delete(mapping *yaml.Node, name string) {
-	if i := place(mapping, name); i >= 0 {
+	if i := fieldIndex(mapping, name); i >= 0 {
 		mapping.Content = slices.Delete(mapping.Content, i, i+2)
 	}
 }
 
-func place(mapping *yaml.Node, name string) int {
+func fieldIndex(mapping *yaml.Node, name string) int {
 	for i := 0; i < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == name {
 			return i

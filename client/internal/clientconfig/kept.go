@@ -26,15 +26,15 @@ func (p Proposer) Kept(dir, layout string, remote bool, keys []validator.PublicK
 		kept := Kept{Field: field}
 		switch layout {
 		case "nimbus":
-			name := nimbusNames.of(field)
+			name := nimbusNames.optionFor(field)
 			kept.Place = filepath.Join(dir, "validators", "*", name)
 			kept.Values, err = nimbusValues(dir, name, keys)
 		case "lighthouse":
-			name := lighthouseNames.of(field)
+			name := lighthouseNames.optionFor(field)
 			kept.Place = name + " in " + filepath.Join(dir, DefinitionsFile)
 			kept.Values, err = yamlValues(filepath.Join(dir, DefinitionsFile), yaml.SequenceNode, name)
 		default:
-			name := proposerOptions[layout].of(field)
+			name := proposerOptions[layout].optionFor(field)
 			kept.Place = name + " in " + optionsPath(dir, remote)
 			kept.Values, err = yamlValues(optionsPath(dir, remote), yaml.MappingNode, name)
 		}
@@ -60,7 +60,7 @@ func (p Proposer) emptyFields() (fields []string) {
 	return fields
 }
 
-func (n proposerNames) of(field string) string {
+func (n proposerNames) optionFor(field string) string {
 	if field == "gasLimit" {
 		return n.gasLimit
 	}

@@ -74,7 +74,7 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 	old := cloud.Spec
 	// A changed identity both ends an access and begins one, so it counts as the removal of a user and the addition of another.
 	changed := func(user string) bool { return old.Identities[user] != wanted.Identities[user] }
-	users := slices.DeleteFunc(common(Users(old), Users(wanted)), changed)
+	users := slices.DeleteFunc(intersection(Users(old), Users(wanted)), changed)
 	if len(users) == 0 {
 		users = []string{placeholderUser}
 	}
@@ -82,18 +82,18 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 	if keepsNamespace(wanted) {
 		s.KeepNamespace = wanted.KeepNamespace
 	}
-	s.Groups = common(old.Groups, wanted.Groups)
+	s.Groups = intersection(old.Groups, wanted.Groups)
 	s.ClusterRoles = nil
 	for _, was := range old.ClusterRoles {
 		for _, is := range wanted.ClusterRoles {
-			both := wire.CloudClusterRole{Name: was.Name, Users: common(was.Users, is.Users), Groups: common(was.Groups, is.Groups)}
+			both := wire.CloudClusterRole{Name: was.Name, Users: intersection(was.Users, is.Users), Groups: intersection(was.Groups, is.Groups)}
 			switch {
 			case was.Name != is.Name:
-			case forAll(is):
+			case appliesToAll(is):
 				s.ClusterRoles = append(s.ClusterRoles, was)
-			case forAll(was):
+			case appliesToAll(was):
 				s.ClusterRoles = append(s.ClusterRoles, is)
-			case !forAll(both):
+			case !appliesToAll(both):
 				s.ClusterRoles = append(s.ClusterRoles, both)
 			}
 		}
@@ -147,7 +147,7 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud, o Option
 			continue
 		}
 		listed[project] = true
-		err := visit(ctx, c.LogicalClouds(project), func(other wire.LogicalCloud) {
+		err := forEachObject(ctx, c.LogicalClouds(project), func(other wire.LogicalCloud) {
 			if !stays[project+"/"+other.Metadata.Name] {
 				plans = append(plans, planRemoval(c, project, other, o))
 			}

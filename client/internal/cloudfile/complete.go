@@ -36,13 +36,13 @@ func (c *Cloud) complete() error {
 		errs = append(errs, s.Clusters[i].complete())
 	}
 	for i := range s.Permissions {
-		errs = append(errs, within("permission", s.Permissions[i].Name, s.Permissions[i].complete()))
+		errs = append(errs, wrapPartError("permission", s.Permissions[i].Name, s.Permissions[i].complete()))
 	}
 	for _, user := range slices.Sorted(maps.Keys(s.Identities)) {
-		errs = append(errs, within("identity", user, s.checkIdentity(user)))
+		errs = append(errs, wrapPartError("identity", user, s.checkIdentity(user)))
 	}
 	for _, role := range s.ClusterRoles {
-		errs = append(errs, within("cluster role", role.Name, checkSubjects(role.Users, role.Groups)))
+		errs = append(errs, wrapPartError("cluster role", role.Name, checkSubjects(role.Users, role.Groups)))
 	}
 	return cmp.Or(append(errs,
 		checkNames("cluster", s.Clusters), checkNames("permission", s.Permissions), checkNames("quota", s.Quotas),
@@ -82,7 +82,7 @@ func (s *spec) checkCounts() error {
 	return nil
 }
 
-func within(kind, name string, err error) error {
+func wrapPartError(kind, name string, err error) error {
 	if err != nil {
 		return fmt.Errorf("%s %.128q: %w", kind, name, err)
 	}

@@ -15,28 +15,28 @@ func Export(ctx context.Context, c *client.Client, project string, from wire.Log
 	cloud.Metadata.ObjectMetadata = from.Metadata
 	s := &cloud.Spec
 	name := from.Metadata.Name
-	err := visit(ctx, c.References(project, name), func(r wire.ClusterReference) {
+	err := forEachObject(ctx, c.References(project, name), func(r wire.ClusterReference) {
 		s.Clusters = append(s.Clusters, cluster{named{r.Metadata}, r.Spec.ClusterProvider, r.Spec.Cluster, r.Spec.LoadBalancerIP})
 	})
 	if err == nil {
-		err = visit(ctx, c.Permissions(project, name), func(p wire.UserPermission) {
+		err = forEachObject(ctx, c.Permissions(project, name), func(p wire.UserPermission) {
 			s.Permissions = append(s.Permissions, permissionOf(p, s.Namespace))
 		})
 	}
 	if err == nil {
-		err = visit(ctx, c.Quotas(project, name), func(q wire.ClusterQuota) {
+		err = forEachObject(ctx, c.Quotas(project, name), func(q wire.ClusterQuota) {
 			s.Quotas = append(s.Quotas, quota{named{q.Metadata}, q.Spec})
 		})
 	}
 	if err == nil {
-		err = visit(ctx, c.KeyValues(project, name), func(k wire.KeyValues) {
+		err = forEachObject(ctx, c.KeyValues(project, name), func(k wire.KeyValues) {
 			s.KeyValues = append(s.KeyValues, keyValues{named{k.Metadata}, k.Spec.Kv})
 		})
 	}
 	return cloud, err
 }
 
-func visit[W any](ctx context.Context, objects client.Editable[W], add func(W)) error {
+func forEachObject[W any](ctx context.Context, objects client.Editable[W], add func(W)) error {
 	list, err := objects.List(ctx)
 	for _, object := range list {
 		add(object)

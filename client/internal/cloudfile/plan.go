@@ -179,7 +179,7 @@ func (p *Plan) compareCloud() {
 	if p.state == "" {
 		p.add(document.Add, "cloud", p.Cloud, document.Differences(nil, wanted), wanted, p.create)
 	} else if lines := document.Differences(p.old.object(), wanted); len(lines) > 0 {
-		p.add(document.Modify, "cloud", p.Cloud, lines, wanted, sending(p.client.LogicalClouds(p.Project).Put, wanted))
+		p.add(document.Modify, "cloud", p.Cloud, lines, wanted, sendFunc(p.client.LogicalClouds(p.Project).Put, wanted))
 	}
 }
 
@@ -222,9 +222,9 @@ func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W],
 	for _, is := range wanted {
 		object := is.object(p.wanted.Spec.Namespace)
 		if was, exists := find(old, is.name()); !exists {
-			p.add(document.Add, kind, is.name(), document.Differences(nil, object), object, sending(objects.Create, object))
+			p.add(document.Add, kind, is.name(), document.Differences(nil, object), object, sendFunc(objects.Create, object))
 		} else if lines := document.Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
-			p.add(document.Modify, kind, is.name(), lines, object, sending(objects.Put, object))
+			p.add(document.Modify, kind, is.name(), lines, object, sendFunc(objects.Put, object))
 		}
 	}
 }
@@ -238,7 +238,7 @@ func find[P interface{ name() string }](parts []P, name string) (found P, ok boo
 	return found, false
 }
 
-func sending[W any](send func(context.Context, W) (W, error), object W) func(context.Context) error {
+func sendFunc[W any](send func(context.Context, W) (W, error), object W) func(context.Context) error {
 	return func(ctx context.Context) error {
 		_, err := send(ctx, object)
 		return err

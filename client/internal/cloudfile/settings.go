@@ -88,16 +88,16 @@ func TrimGrants(s *wire.LogicalCloudSpec) {
 	maps.DeleteFunc(s.Identities, func(user string, _ wire.CloudIdentity) bool { return !slices.Contains(Users(*s), user) })
 	var kept []wire.CloudClusterRole
 	for _, role := range s.ClusterRoles {
-		left := wire.CloudClusterRole{Name: role.Name, Users: common(role.Users, Users(*s)), Groups: common(role.Groups, s.Groups)}
-		if forAll(role) || !forAll(left) {
+		left := wire.CloudClusterRole{Name: role.Name, Users: intersection(role.Users, Users(*s)), Groups: intersection(role.Groups, s.Groups)}
+		if appliesToAll(role) || !appliesToAll(left) {
 			kept = append(kept, left)
 		}
 	}
 	s.ClusterRoles = kept
 }
 
-func forAll(role wire.CloudClusterRole) bool { return len(role.Users)+len(role.Groups) == 0 }
+func appliesToAll(role wire.CloudClusterRole) bool { return len(role.Users)+len(role.Groups) == 0 }
 
-func common(a, b []string) []string {
+func intersection(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return !slices.Contains(b, name) })
 }

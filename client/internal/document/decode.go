@@ -28,7 +28,7 @@ type decoder struct {
 }
 
 func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error {
-	node = resolved(node)
+	node = resolveAlias(node)
 	if err := d.count(node, 0); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func Read(raw []byte, visit func(Document) error) error {
 	}
 	d := &decoder{}
 	for _, node := range nodes {
-		document, err := d.identify(resolved(node))
+		document, err := d.identify(resolveAlias(node))
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ const maxDepth = 200
 
 var errDuplicate = errors.New("duplicate key")
 
-func resolved(node *yaml.Node) *yaml.Node {
+func resolveAlias(node *yaml.Node) *yaml.Node {
 	if node.Kind == yaml.AliasNode {
 		return node.Alias
 	}
@@ -37,8 +37,8 @@ func (d *decoder) entries(node *yaml.Node, depth int) (map[string]*yaml.Node, er
 	all := make(map[string]*yaml.Node, len(node.Content)/2)
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key := resolved(node.Content[i])
-		value := resolved(node.Content[i+1])
+		key := resolveAlias(node.Content[i])
+		value := resolveAlias(node.Content[i+1])
 		switch err := d.count(key, depth); {
 		case err != nil:
 			return nil, err
@@ -53,7 +53,7 @@ func (d *decoder) entries(node *yaml.Node, depth int) (map[string]*yaml.Node, er
 		}
 	}
 	for _, other := range merged {
-		if err := d.merge(all, resolved(other), depth+1); err != nil {
+		if err := d.merge(all, resolveAlias(other), depth+1); err != nil {
 			return nil, err
 		}
 	}
@@ -75,7 +75,7 @@ func (d *decoder) merge(into map[string]*yaml.Node, node *yaml.Node, depth int) 
 
 // plain converts a node to the values that package json encodes.
 func (d *decoder) plain(node *yaml.Node, depth int) (any, error) {
-	node = resolved(node)
+	node = resolveAlias(node)
 	d.values += len(node.Value)
 	if err := d.count(node, depth); err != nil {
 		return nil, err

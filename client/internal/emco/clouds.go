@@ -22,20 +22,20 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	case had.Status.Generation != 0:
 		// Add nothing to a cloud that Keysteward has already instantiated. The import could otherwise restore a permission
 		// that an operator has removed since.
-		in.closed = "the cloud was instantiated here"
+		in.closedReason = "the cloud was instantiated here"
 	case had.Spec.Level != "" && (had.Spec.Namespace != wanted.Spec.Namespace || had.Spec.User != wanted.Spec.User):
-		in.closed = "the cloud has another namespace or user here"
+		in.closedReason = "the cloud has another namespace or user here"
 	default:
 		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))
 	}
 	im.references(ctx, im.to.References(project, name), in, address)
-	for p := range each[wire.UserPermission](ctx, im, address+"/user-permissions") {
+	for p := range listObjects[wire.UserPermission](ctx, im, address+"/user-permissions") {
 		if len(p.Spec.APIGroups) == 0 {
 			p.Spec.APIGroups = []string{""}
 		}
 		copyObject(ctx, im, im.to.Permissions(project, name), "permission", in, p.Metadata.Name, p)
 	}
-	for q := range each[wire.ClusterQuota](ctx, im, address+"/cluster-quotas") {
+	for q := range listObjects[wire.ClusterQuota](ctx, im, address+"/cluster-quotas") {
 		copyObject(ctx, im, im.to.Quotas(project, name), "quota", in, q.Metadata.Name, q)
 	}
 	im.keyValues(ctx, im.to.KeyValues(project, name), in, address)
@@ -43,7 +43,7 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 
 // references imports the cluster references of a cloud. It omits the certificates in them, because the user gets new ones.
 func (im *importer) references(ctx context.Context, to store[wire.ClusterReference], in parent, address string) {
-	for r := range each[wire.ClusterReference](ctx, im, address+"/cluster-references") {
+	for r := range listObjects[wire.ClusterReference](ctx, im, address+"/cluster-references") {
 		if at := r.Spec.ClusterProvider + "/" + r.Spec.Cluster; !im.usable[at] {
 			im.add("reference", in.prefix+r.Metadata.Name).end(Failed, "cluster "+at+" was not imported")
 			continue

@@ -26,7 +26,7 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 	}
 	to := im.to.KubernetesClusters(m.Name)
 	list := im.from.CLM + "/cluster-providers/" + m.Name + "/clusters"
-	for k := range each[cluster](ctx, im, list) {
+	for k := range listObjects[cluster](ctx, im, list) {
 		name := k.Metadata.Name
 		address := list + "/" + name
 		if !im.cluster(ctx, m.Name, had.Status != nil, address, k) {
@@ -34,7 +34,7 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 		}
 		im.usable[m.Name+"/"+name] = true
 		in := parent{prefix: m.Name + "/" + name + "/"}
-		for label := range each[wire.ClusterLabel](ctx, im, address+"/labels") {
+		for label := range listObjects[wire.ClusterLabel](ctx, im, address+"/labels") {
 			copyObject(ctx, im, to.Labels(name), "label", in, label.ClusterLabel, label)
 		}
 		im.keyValues(ctx, to.KeyValues(name), in, address)
@@ -53,22 +53,22 @@ func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool,
 	}
 	file, unusable := im.kubeconfig(ctx, address, k)
 	defer clear(file)
-	there, unparsed := kubeconfig.ParseAddress(file)
+	server, unparsed := kubeconfig.ParseAddress(file)
 	if !viaRsync {
 		_, unparsed = kubeconfig.Parse(file)
 	}
 	unusable = cmp.Or(unusable, unparsed)
 	switch had, err := to.Get(ctx, name); {
 	case err == nil:
-		compareCluster(e, k, there.Server, had)
+		compareCluster(e, k, server.Server, had)
 	case !client.IsType(err, client.TypeNotFound):
 		im.fail(e, err)
 	case unusable != nil:
 		e.end(Failed, unusable.Error(), "register it with keysteward clouds clusters register, then repeat the import")
 	case im.dryRun:
-		e.end(New, "API server "+there.Server)
+		e.end(New, "API server "+server.Server)
 	default:
-		e.end(Created, "API server "+there.Server)
+		e.end(Created, "API server "+server.Server)
 		if _, err := to.Register(ctx, k.Metadata, file); err != nil {
 			im.fail(e, err)
 		}
@@ -86,7 +86,7 @@ func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) (
 // compareCluster compares EMCO's cluster with the registered cluster of the same name. It marks the entry as failed if their
 // API servers differ, because clouds would then be applied to the wrong cluster.
 func compareCluster(e *Entry, k cluster, server string, had wire.KubernetesCluster) {
-	e.compare(described{k.Metadata}, described{had.Metadata})
+	e.compare(withMetadata{k.Metadata}, withMetadata{had.Metadata})
 	switch {
 	case server == "":
 		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+had.Status.Server)

@@ -33,6 +33,7 @@ type Entry struct {
 	Notes  []string `json:"notes,omitempty"`
 }
 
+// importer is one run of an import: it copies the objects of EMCO, and records a result for each.
 type importer struct {
 	from   Source
 	http   *http.Client
@@ -51,22 +52,22 @@ type importer struct {
 func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
 	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
 	defer im.http.CloseIdleConnections()
-	for p := range each[described](ctx, im, from.CLM+"/cluster-providers") {
+	for p := range listObjects[withMetadata](ctx, im, from.CLM+"/cluster-providers") {
 		im.provider(ctx, p.Metadata)
 	}
-	for p := range each[described](ctx, im, from.Orchestrator+"/projects") {
+	for p := range listObjects[withMetadata](ctx, im, from.Orchestrator+"/projects") {
 		name := p.Metadata.Name
 		if e, _ := copyObject(ctx, im, to.Projects(), "project", parent{}, name, wire.Project{Metadata: p.Metadata}); e.Result == Failed {
 			continue
 		}
-		for cloud := range each[wire.LogicalCloud](ctx, im, from.DCM+"/projects/"+name+"/logical-clouds") {
+		for cloud := range listObjects[wire.LogicalCloud](ctx, im, from.DCM+"/projects/"+name+"/logical-clouds") {
 			im.cloud(ctx, name, cloud)
 		}
 	}
 	return im.entries, im.err
 }
 
-type described struct {
+type withMetadata struct {
 	Metadata wire.ObjectMetadata `json:"metadata"`
 }
 
@@ -79,8 +80,8 @@ type store[T any] interface {
 type parent struct {
 	// prefix is the parent's path, such as "project/cloud/". It is empty for a top-level object.
 	prefix string
-	// closed is the reason why nothing may be added to the parent. It is empty if objects may be added.
-	closed string
+	// closedReason is the reason why nothing may be added to the parent. It is empty if objects may be added.
+	closedReason string
 }
 
 // copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is the object's entry in the
@@ -97,8 +98,8 @@ func copyObject[T any](ctx context.Context, im *importer, to store[T], kind stri
 		return e.compare(wanted, had), had
 	case !client.IsType(err, client.TypeNotFound):
 		return im.fail(e, err), had
-	case in.closed != "":
-		return e.end(Differs, "only in EMCO; not added because "+in.closed), had
+	case in.closedReason != "":
+		return e.end(Differs, "only in EMCO; not added because "+in.closedReason), had
 	case im.dryRun:
 		return e.end(New), had
 	}
@@ -142,7 +143,7 @@ func (e *Entry) compare(inEMCO, here any) *Entry {
 }
 
 func (im *importer) keyValues(ctx context.Context, to store[wire.KeyValues], in parent, address string) {
-	for kv := range each[wire.KeyValues](ctx, im, address+"/kv-pairs") {
+	for kv := range listObjects[wire.KeyValues](ctx, im, address+"/kv-pairs") {
 		kv.Spec.Kv = append([]json.RawMessage{}, kv.Spec.Kv...)
 		copyObject(ctx, im, to, "key-values", in, kv.Metadata.Name, kv)
 	}

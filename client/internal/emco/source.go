@@ -108,8 +108,8 @@ func read[T any](ctx context.Context, im *importer, address string) (value T, er
 	return value, nil
 }
 
-// each reads a list from EMCO and yields its objects. It stops early if the import fails.
-func each[T any](ctx context.Context, im *importer, address string) iter.Seq[T] {
+// listObjects reads a list from EMCO and yields its objects. It stops early if the import fails.
+func listObjects[T any](ctx context.Context, im *importer, address string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		if im.err != nil {
 			return

@@ -78,13 +78,13 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		}
 		return f.toPipe(ctx, cmd.OutOrStdout(), m, c)
 	}
-	p := &partial{out: f.out}
+	p := &partialFile{out: f.out}
 	defer p.abandon()
 	err := c.Backup(ctx, f.stale, func(name string) (io.Writer, error) {
 		if err := p.begin(name); err != nil {
 			return nil, err
 		}
-		return &progress{out: p.file, meter: m, now: a.Now}, nil
+		return &progressWriter{out: p.file, meter: m, now: a.Now}, nil
 	})
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 		return err
 	}
 	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", p.out, contents(manifest, p.size))
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", p.out, backupSummary(manifest, p.size))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c
 			return nil, ErrInterrupted
 		}
 		began = true
-		return &progress{out: io.MultiWriter(out, check), meter: m, now: time.Now}, nil
+		return &progressWriter{out: io.MultiWriter(out, check), meter: m, now: time.Now}, nil
 	})
 	_ = check.Close()
 	if wrong := <-checked; err == nil && wrong != nil {
@@ -126,8 +126,8 @@ func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c
 	return err
 }
 
-// partial is a temporary file that is renamed when it is complete.
-type partial struct {
+// partialFile is a temporary file that is renamed when it is complete.
+type partialFile struct {
 	out  string
 	file *os.File
 	size int64
@@ -135,7 +135,7 @@ type partial struct {
 
 // begin creates the temporary file in the destination's folder. If the download is restarted, begin truncates the existing
 // temporary file instead.
-func (p *partial) begin(name string) (err error) {
+func (p *partialFile) begin(name string) (err error) {
 	if p.file != nil {
 		if _, err := p.file.Seek(0, io.SeekStart); err != nil {
 			return fmt.Errorf("restart download: %w", err)
@@ -154,7 +154,7 @@ func (p *partial) begin(name string) (err error) {
 }
 
 // finish verifies the file and renames it.
-func (p *partial) finish() (m backup.Manifest, err error) {
+func (p *partialFile) finish() (m backup.Manifest, err error) {
 	if err := p.file.Sync(); err != nil {
 		return m, fmt.Errorf("write backup: %w", err)
 	}
@@ -176,15 +176,15 @@ func (p *partial) finish() (m backup.Manifest, err error) {
 	return m, nil
 }
 
-func (p *partial) abandon() {
+func (p *partialFile) abandon() {
 	if p.file != nil {
 		_ = p.file.Close()
 		_ = os.Remove(p.file.Name())
 	}
 }
 
-// progress is a writer that reports at intervals how many bytes it has written.
-type progress struct {
+// progressWriter is a writer that reports at intervals how many bytes it has written.
+type progressWriter struct {
 	out      io.Writer
 	meter    *kit.Meter
 	now      func() time.Time
@@ -195,7 +195,7 @@ type progress struct {
 const progressEvery = 2 * time.Second
 
 // Write implements io.Writer.
-func (p *progress) Write(b []byte) (int, error) {
+func (p *progressWriter) Write(b []byte) (int, error) {
 	n, err := p.out.Write(b)
 	p.n += int64(n)
 	switch now := p.now(); {
@@ -218,8 +218,8 @@ func sizeText(bytes int64) string {
 	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
 }
 
-// contents summarizes a backup in one line.
-func contents(m backup.Manifest, size int64) string {
+// backupSummary summarizes a backup in one line.
+func backupSummary(m backup.Manifest, size int64) string {
 	return originText(size, m.ClusterID, m.Index, m.MadeAt) + ": " + keyCountsText(m.Counts) + ", " + format.Plural(m.Counts.Clouds, "cloud")
 }
 

@@ -20,7 +20,7 @@ func MemberCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) 
 
 func KEKCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (kit.Candidates, error) {
 	nodes, err := c.Seal(ctx)
-	return kit.CandidatesOf(newest(nodes).Keys, func(k wire.SealKey) (string, string) { return k.ID, k.Kind }), err
+	return kit.CandidatesOf(newestSealStatus(nodes).Keys, func(k wire.SealKey) (string, string) { return k.ID, k.Kind }), err
 }
 
 func ContextCandidates(a *kit.App) (kit.Candidates, error) {

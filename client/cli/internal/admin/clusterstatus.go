@@ -25,6 +25,7 @@ const laggingEntries = 5000
 // diskCheck is the name of a readiness check.
 const diskCheck = "disk"
 
+// listing has the flags of the commands that only print something. Its methods run those commands.
 type listing struct{ kit.Listing }
 
 func ClusterCommand(a *kit.App) *cobra.Command {
@@ -103,7 +104,7 @@ func (s clusterState) voters() (all, silent int) {
 func (s clusterState) table(g *kit.Grid, rows []wire.Node, wide bool) {
 	g.Header("NODE", "ROLE", "STATE", "LAG", "API", "RAFT", "AGE")
 	for _, node := range rows {
-		g.Row(node.ID, s.role(node), s.state(node), lag(node), node.API, node.Raft, reportAge(node))
+		g.Row(node.ID, s.role(node), s.state(node), lagText(node), node.API, node.Raft, reportAge(node))
 	}
 	s.summary(g)
 	for _, node := range s.Nodes {
@@ -193,7 +194,7 @@ func diskOfOlderNode(detail string) *wire.DiskState {
 	return &wire.DiskState{Low: strings.Contains(detail, format.DiskFull), Hangs: strings.Contains(detail, format.DiskHangs)}
 }
 
-func lag(node wire.Node) string {
+func lagText(node wire.Node) string {
 	if node.Lag < 0 {
 		return NodeUnknown
 	}
@@ -235,8 +236,8 @@ func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
 	first := ""
 	differ := false
 	for _, node := range cluster.Nodes {
-		hasOtherTerms := first != "" && node.Terms != "" && node.Terms != first
-		differ = differ || hasOtherTerms
+		hasOtherSettings := first != "" && node.Terms != "" && node.Terms != first
+		differ = differ || hasOtherSettings
 		first = cmp.Or(first, node.Terms)
 	}
 	for _, node := range cluster.Nodes {

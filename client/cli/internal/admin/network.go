@@ -20,7 +20,7 @@ type networkFlags struct {
 	yes    bool
 }
 
-const historiesStay = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead. " +
+const historiesKeptWarning = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead. " +
 	"So does a cluster that pays, if the execution chain has a new genesis block"
 
 func setNetworkCommand(a *kit.App) *cobra.Command {
@@ -77,7 +77,7 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		}
 		warning := "The data belongs to " + networkText(cluster.Network) + ". Keys that were paid for there have no stake on another network."
 		if wanted.GenesisTime != 0 {
-			warning += " " + historiesStay + "."
+			warning += " " + historiesKeptWarning + "."
 		}
 		//nolint:contextcheck // The question uses the command's context, which has no timeout.
 		if err := kit.ConfirmByWord(cmd, warning, "set", networkText(wanted)); err != nil {
@@ -93,7 +93,7 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	}
 	f.Done(cmd, kit.Fields{"network": known}, "the data now belongs to %s", networkText(known))
 	if wanted.GenesisTime != 0 {
-		kit.Warn(cmd, historiesStay+". Restart the members that keysteward status names")
+		kit.Warn(cmd, historiesKeptWarning+". Restart the members that keysteward status names")
 	}
 	return nil
 }

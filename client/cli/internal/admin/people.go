@@ -97,7 +97,7 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 		"pending": kit.OrEmpty(result.Pending), "gaps": kit.OrEmpty(result.Gaps), "renamed": kit.OrEmpty(result.Renamed),
 	}
 	kit.SetResult(cmd, fields)
-	f.printWhatOutlasts(cmd, result)
+	f.printRemainingAccess(cmd, result)
 	if len(result.Suspension.Subjects) > 1 {
 		kit.Warn(cmd, "several subjects have used this address, and all lose their clouds: "+
 			"if one is another person's, suspend her own --subject, then resume the address")
@@ -113,7 +113,7 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	return nil
 }
 
-func (f *personFlags) printWhatOutlasts(cmd *cobra.Command, result wire.SuspensionResult) {
+func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.SuspensionResult) {
 	for _, t := range result.Tokens {
 		kit.Warn(cmd, fmt.Sprintf("the %s token %s, created by %s, outlasts the suspension: keysteward tokens revoke %s",
 			t.Role, t.Name, t.CreatedBy, t.ID))
@@ -148,7 +148,7 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 	}
 	switch gaps := strings.Join(result.Gaps, "; "); {
 	case gaps != "":
-		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s", who, joined("; ", gaps, pending))
+		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s", who, joinNonEmpty("; ", gaps, pending))
 	case pending != "":
 		return fmt.Errorf("%s is suspended, but %s", who, pending)
 	}
@@ -214,9 +214,9 @@ func warnOfOtherSuspensions(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		kit.Warn(cmd, "she may have further suspensions: "+err.Error())
 	}
-	hers := namesInSuspension(lifted)
+	personNames := namesInSuspension(lifted)
 	for _, s := range list {
-		if slices.ContainsFunc(namesInSuspension(s), func(name string) bool { return slices.Contains(hers, name) }) {
+		if slices.ContainsFunc(namesInSuspension(s), func(name string) bool { return slices.Contains(personNames, name) }) {
 			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shell.Word(personText(s)))
 		}
 	}

@@ -72,7 +72,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	var failed error
 	for _, d := range chosen {
-		if err := accept(ctx, c, d, r.Open); err != nil {
+		if err := acceptKeys(ctx, c, d, r.Open); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s %s: %w", d.Kind, d.Name, err))
 			continue
 		}
@@ -82,7 +82,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return failed
 }
 
-func accept(ctx context.Context, c *client.Client, d wire.RestoreChange, open bool) error {
+func acceptKeys(ctx context.Context, c *client.Client, d wire.RestoreChange, open bool) error {
 	if d.Kind == wire.RestoredPool {
 		pool, err := c.Pool(d.Name).Get(ctx)
 		if err == nil && pool.BackupSpec != nil {

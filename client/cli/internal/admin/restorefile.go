@@ -82,11 +82,11 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	if !f.yes && !f.dryRun && !a.Terminal(cmd.ErrOrStderr()) {
 		return kit.Usagef("cannot ask for confirmation without a terminal: repeat with --yes")
 	}
-	chosen, err := f.describe(ctx, c, name)
+	chosen, err := f.describeBackup(ctx, c, name)
 	if err != nil {
 		return err
 	}
-	present, err := f.present(ctx, c)
+	present, err := f.readCurrentCluster(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -95,13 +95,13 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		return f.onlyPreview(ctx, cmd, a, c, chosen, present)
 	}
 	if !f.Quiet {
-		f.explain(cmd.ErrOrStderr(), chosen, present)
+		f.printConsequences(cmd.ErrOrStderr(), chosen, present)
 	}
 	if !f.yes {
 		if err := f.preview(ctx, cmd, a, c, chosen, cmd.ErrOrStderr()); err != nil {
 			return err
 		}
-		if err := f.ask(ctx, cmd); err != nil {
+		if err := f.askConfirmation(ctx, cmd); err != nil {
 			return err
 		}
 	}
@@ -122,13 +122,13 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
 			"next: keysteward restore status\n",
-			done.ClusterID, done.MadeAt.UTC().Format(timeForm), done.Index, done.ReplacedCluster, done.ReplacedIndex)
+			done.ClusterID, done.MadeAt.UTC().Format(timeLayout), done.Index, done.ReplacedCluster, done.ReplacedIndex)
 	}
 	return nil
 }
 
 // onlyPreview needs no consent to what would be discarded.
-func (f *restoreFlags) onlyPreview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, p present) error {
+func (f *restoreFlags) onlyPreview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, p currentCluster) error {
 	f.forceOlder = true
 	f.replace = cmp.Or(f.replace, p.cluster.ClusterID)
 	if err := f.preview(ctx, cmd, a, c, b, cmd.OutOrStdout()); err != nil {
@@ -140,20 +140,20 @@ func (f *restoreFlags) onlyPreview(ctx context.Context, cmd *cobra.Command, a *k
 
 // preview shows what the restore would change, and names the secrets that it would discard.
 func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, out io.Writer) error {
-	would, err := f.send(ctx, cmd, a, c, b, true)
-	secrets := discardedSecrets(would)
+	preview, err := f.send(ctx, cmd, a, c, b, true)
+	secrets := discardedSecrets(preview)
 	if refused, ok := errors.AsType[*client.Problem](err); ok && refused.Field == "dryRun" {
 		secrets = []string{"the secrets of all keys that were imported after the backup; the servers are too old to name them"}
 	} else if err != nil {
 		return err
 	}
 	if f.dryRun {
-		kit.SetResult(cmd, would)
+		kit.SetResult(cmd, preview)
 	}
-	if would.Changes == nil {
+	if preview.Changes == nil {
 		fmt.Fprintln(out, "The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
 	}
-	f.printChanges(out, would)
+	f.printChanges(out, preview)
 	for _, secret := range secrets {
 		fmt.Fprintf(out, "Lost: %s.\n", secret)
 	}
@@ -172,8 +172,8 @@ func unusedByBoth(ctx context.Context, c *client.Client, b chosenBackup) wire.Un
 	return wire.Unused{Validators: r.Unused.Validators && b.keys == 0, Clouds: r.Unused.Clouds && b.clouds == 0}
 }
 
-// unless returns the text, or "" if it is about an unused product.
-func unless(unused bool, text string) string {
+// omitIfUnused returns the text, or "" if it is about an unused product.
+func omitIfUnused(unused bool, text string) string {
 	if unused {
 		return ""
 	}
@@ -190,7 +190,7 @@ func (f *restoreFlags) printChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.Changes == nil {
 		return
 	}
-	subjects := joined(", ", unless(f.unused.Validators, "pools"), unless(f.unused.Clouds, "clouds"), "tokens and key-encryption keys:")
+	subjects := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, "pools"), omitIfUnused(f.unused.Clouds, "clouds"), "tokens and key-encryption keys:")
 	if len(*r.Changes) == 0 {
 		fmt.Fprintln(out, subjects, "unchanged")
 		return
@@ -231,11 +231,11 @@ func (f *restoreFlags) send(
 		if err != nil {
 			return nil, 0, err
 		}
-		return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, b.size, nil
+		return &progressReader{File: file, progress: progressWriter{out: io.Discard, meter: meter, now: a.Now}}, b.size, nil
 	})
 }
 
-const timeForm = "2006-01-02 15:04:05Z"
+const timeLayout = "2006-01-02 15:04:05Z"
 
 // chosenBackup is what the operator sees of a backup before the restore.
 type chosenBackup struct {
@@ -245,7 +245,7 @@ type chosenBackup struct {
 	origin, keyCounts string
 }
 
-func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name string) (chosenBackup, error) {
+func (f *restoreFlags) describeBackup(ctx context.Context, c *client.Client, name string) (chosenBackup, error) {
 	if !f.stored {
 		return verifyFile(name)
 	}
@@ -288,13 +288,13 @@ func verifyFile(path string) (chosenBackup, error) {
 	}, nil
 }
 
-// present describes the current state of the cluster, which the restore will replace.
-type present struct {
+// currentCluster describes the current state of the cluster, which the restore will replace.
+type currentCluster struct {
 	cluster wire.Cluster
 	keys    map[string]int64
 }
 
-func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present, err error) {
+func (f *restoreFlags) readCurrentCluster(ctx context.Context, c *client.Client) (p currentCluster, err error) {
 	p.cluster, err = c.Cluster(ctx)
 	if err != nil {
 		return p, err
@@ -304,11 +304,11 @@ func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present
 	return p, err
 }
 
-func (f *restoreFlags) explain(w io.Writer, b chosenBackup, p present) {
-	counts := joined(", ", unless(f.unused.Validators, b.keyCounts), unless(f.unused.Clouds, format.Plural(b.clouds, "cloud")))
-	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(joined(": ", b.origin, counts)))
+func (f *restoreFlags) printConsequences(w io.Writer, b chosenBackup, p currentCluster) {
+	counts := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, b.keyCounts), omitIfUnused(f.unused.Clouds, format.Plural(b.clouds, "cloud")))
+	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(joinNonEmpty(": ", b.origin, counts)))
 	fmt.Fprintf(w, "Cluster: %s, leader %s%s\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader),
-		unless(f.unused.Validators, ", keys: "+kit.Counts(p.keys, kit.KeyStates)))
+		omitIfUnused(f.unused.Validators, ", keys: "+kit.Counts(p.keys, kit.KeyStates)))
 	if b.clusterID == p.cluster.ClusterID {
 		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
 	} else {
@@ -323,7 +323,7 @@ func (f *restoreFlags) explain(w io.Writer, b chosenBackup, p present) {
 
 var errNotConfirmed = errors.New("not confirmed; nothing was restored")
 
-func (f *restoreFlags) ask(ctx context.Context, cmd *cobra.Command) error {
+func (f *restoreFlags) askConfirmation(ctx context.Context, cmd *cobra.Command) error {
 	fmt.Fprint(cmd.ErrOrStderr(), "Type restore to continue: ")
 	answer, err := kit.ReadLine(ctx, bufio.NewReader(cmd.InOrStdin()))
 	if err != nil || strings.TrimSpace(answer) != "restore" {
@@ -332,15 +332,15 @@ func (f *restoreFlags) ask(ctx context.Context, cmd *cobra.Command) error {
 	return nil
 }
 
-// sending is a file that reports how much of it was read.
-type sending struct {
+// progressReader is a file that reports how much of it was read.
+type progressReader struct {
 	*os.File
 
-	progress progress
+	progress progressWriter
 }
 
 // Read implements io.Reader.
-func (s *sending) Read(p []byte) (int, error) {
+func (s *progressReader) Read(p []byte) (int, error) {
 	n, err := s.File.Read(p)
 	_, _ = s.progress.Write(p[:max(n, 0)])
 	return n, err

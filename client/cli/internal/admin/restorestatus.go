@@ -42,10 +42,10 @@ func restoreNotes(g *kit.Grid, r wire.Restore) {
 		g.Note("no backup was restored")
 	case !r.Open:
 		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s",
-			r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
+			r.Number, timeText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, timeText(r.ConfirmedAt))
 	default:
 		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)",
-			r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
+			r.By, timeText(r.BackupMade), r.BackupIndex, timeText(r.At), r.Number)
 		if effects := effectsOfRestore(r.Unused); effects != "" {
 			g.Note("until it is confirmed, %s", effects)
 		}
@@ -72,7 +72,7 @@ func effectsOfRestore(unused wire.Unused) string {
 
 func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 	if !r.WaitEndsAt.IsZero() && !r.Unused.Validators {
-		g.Note("keystores and exports wait until about %s", wallText(r.WaitEndsAt))
+		g.Note("keystores and exports wait until about %s", timeText(r.WaitEndsAt))
 	}
 	for _, p := range r.PausedKeys {
 		g.Note("paused: key %s %s", p.Name, p.Reason)
@@ -240,7 +240,7 @@ func printSteps(g *kit.Grid, steps []restoreStep) {
 	}
 }
 
-func wallText(t time.Time) string {
+func timeText(t time.Time) string {
 	if t.IsZero() {
 		return "an unknown time"
 	}

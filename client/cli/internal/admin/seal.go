@@ -31,8 +31,8 @@ nodes.`
 		statusCommand, listCommand, verifyCommand, sealRotateCommand(a), sealAddCommand(a), sealRemoveCommand(a))
 }
 
-// newest returns the seal status with the highest revision among the nodes that answered.
-func newest(nodes []client.NodeSeal) wire.Seal {
+// newestSealStatus returns the seal status with the highest revision among the nodes that answered.
+func newestSealStatus(nodes []client.NodeSeal) wire.Seal {
 	var best wire.Seal
 	for _, n := range nodes {
 		if n.Err == nil && (best.Node == "" || n.Seal.Revision > best.Revision) {
@@ -76,8 +76,8 @@ func sealNodeOf(n client.NodeSeal, unsealed bool, reason string) sealNode {
 	return one
 }
 
-// answered returns nil if at least one node answered, and otherwise the errors of all nodes.
-func answered(nodes []client.NodeSeal) error {
+// requireAnyAnswer returns nil if at least one node answered, and otherwise the errors of all nodes.
+func requireAnyAnswer(nodes []client.NodeSeal) error {
 	var failures []error
 	for _, n := range nodes {
 		if n.Err == nil {
@@ -91,12 +91,12 @@ func answered(nodes []client.NodeSeal) error {
 func (l *listing) seal(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	nodes, err := c.Seal(ctx)
 	if err == nil {
-		err = answered(nodes)
+		err = requireAnyAnswer(nodes)
 	}
 	if err != nil {
 		return err
 	}
-	state := SealState{Seal: newest(nodes)}
+	state := SealState{Seal: newestSealStatus(nodes)}
 	for _, n := range nodes {
 		state.Nodes = append(state.Nodes, sealNodeOf(n, !n.Seal.Sealed, n.Seal.Reason))
 	}
@@ -107,10 +107,10 @@ func (l *listing) seal(ctx context.Context, cmd *cobra.Command, c *client.Client
 
 func (l *listing) sealKeys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	nodes, err := c.Seal(ctx)
-	if err := cmp.Or(err, answered(nodes)); err != nil {
+	if err := cmp.Or(err, requireAnyAnswer(nodes)); err != nil {
 		return err
 	}
-	keys := kit.OrEmpty(newest(nodes).Keys)
+	keys := kit.OrEmpty(newestSealStatus(nodes).Keys)
 	return l.Print(cmd.OutOrStdout(), keys, func(g *kit.Grid) { sealKeysTable(g, keys) })
 }
 
@@ -137,7 +137,7 @@ func sealTable(g *kit.Grid, state SealState) {
 		if t.Term == state.CurrentTerm {
 			now = "current since " + state.Since.Format(time.RFC3339)
 		}
-		g.Row(t.Term, encrypted(t), t.Uses, now)
+		g.Row(t.Term, encryptedItemsText(t), t.Uses, now)
 	}
 	g.Note("")
 	g.Header("NODE", "STATE", "REASON")
@@ -146,9 +146,9 @@ func sealTable(g *kit.Grid, state SealState) {
 	}
 }
 
-// encrypted lists what a data key encrypts. All but the seed and imported keys are the credentials
+// encryptedItemsText lists what a data key encrypts. All but the seed and imported keys are the credentials
 // of Kubernetes clusters and the private keys of logical clouds.
-func encrypted(t wire.SealTerm) string {
+func encryptedItemsText(t wire.SealTerm) string {
 	var parts []string
 	others := t.Records - t.ImportedKeys
 	if t.Seed {
@@ -170,7 +170,7 @@ func encrypted(t wire.SealTerm) string {
 func (l *listing) verifySeal(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	nodes, err := c.VerifySeal(ctx)
 	if err == nil {
-		err = answered(nodes)
+		err = requireAnyAnswer(nodes)
 	}
 	if err != nil {
 		return err
@@ -324,12 +324,12 @@ func scheduledBackupNotes(ctx context.Context, g *kit.Grid, c *client.Client, re
 	}
 	nodes, err := c.Seal(ctx)
 	if err == nil {
-		err = answered(nodes)
+		err = requireAnyAnswer(nodes)
 	}
 	if err != nil {
 		return err
 	}
-	keys := newest(nodes).Keys
+	keys := newestSealStatus(nodes).Keys
 	remains := func(id string) bool {
 		return id != removed && slices.ContainsFunc(keys, func(k wire.SealKey) bool { return k.ID == id && k.Wraps })
 	}

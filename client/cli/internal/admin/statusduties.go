@@ -42,44 +42,44 @@ func periodText(d wire.ChainDuties) string {
 func (v *statusView) chainDuties() {
 	d := v.ChainDuties
 	if len(d.Hours) > 0 {
-		v.figure("Duties", countsText(d.Day)+" on the chain "+periodText(d))
+		v.summaryLine("Duties", countsText(d.Day)+" on the chain "+periodText(d))
 	} else if len(d.Pods) > 0 {
-		v.figure("Duties", fmt.Sprintf("on the chain in epoch %d", d.Epoch))
+		v.summaryLine("Duties", fmt.Sprintf("on the chain in epoch %d", d.Epoch))
 	}
 	if len(d.Pools) > 1 {
 		for _, g := range d.Pools {
-			v.figure("", fmt.Sprintf("pool %s in that epoch: %s", g.Pool, countsText(g.Counts)))
+			v.summaryLine("", fmt.Sprintf("pool %s in that epoch: %s", g.Pool, countsText(g.Counts)))
 		}
 	}
 	pods := slices.DeleteFunc(slices.Clone(d.Pods), func(g wire.DutyGroup) bool {
 		return !v.all && len(d.Hours) > 0 && g.Counts.MissedAttestations+g.Counts.MissedProposals+g.FailingSync == 0
 	})
-	someOf(v, "", pods, func(g wire.DutyGroup) string {
-		return joined("; ", cmp.Or(joined("/", g.Namespace, g.Pod),
+	printFirstItems(v, "", pods, func(g wire.DutyGroup) string {
+		return joinNonEmpty("; ", cmp.Or(joinNonEmpty("/", g.Namespace, g.Pod),
 			"unassigned or shared keys of pool "+g.Pool)+" in that epoch: "+countsText(g.Counts), string(g.Why))
 	})
 	proposal := func(what string) func(wire.Proposal) string {
 		return func(p wire.Proposal) string {
-			text := fmt.Sprintf("%s %s slot %d at %s", cmp.Or(joined("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
+			text := fmt.Sprintf("%s %s slot %d at %s", cmp.Or(joinNonEmpty("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
 				p.At.Local().Format(time.TimeOnly))
-			return joined(": ", text, string(p.Why), p.Refusal)
+			return joinNonEmpty(": ", text, string(p.Why), p.Refusal)
 		}
 	}
 	missed := slices.Clone(d.MissedProposals)
 	slices.Reverse(missed)
-	someOf(v, "", missed, proposal("missed the block of"))
+	printFirstItems(v, "", missed, proposal("missed the block of"))
 	lost := slices.Clone(d.LostPayloads)
 	slices.Reverse(lost)
-	someOf(v, "", lost, proposal("lost the payload of"))
+	printFirstItems(v, "", lost, proposal("lost the payload of"))
 	mispaid := slices.Clone(d.PaidElsewhere)
 	slices.Reverse(mispaid)
-	someOf(v, "", mispaid, func(p wire.Proposal) string {
+	printFirstItems(v, "", mispaid, func(p wire.Proposal) string {
 		return proposal("proposed in")(p) + fmt.Sprintf(" and paid %s instead of %s", p.PaidTo, p.OwedTo)
 	})
 	if n := d.Day.PaymentUnknown; n > 0 {
-		v.figure("", format.Plural(int(n), "block")+" whose payment is unknown")
+		v.summaryLine("", format.Plural(int(n), "block")+" whose payment is unknown")
 	}
-	someOf(v, "Upcoming", d.Upcoming, proposal("proposes in"))
+	printFirstItems(v, "Upcoming", d.Upcoming, proposal("proposes in"))
 }
 
 // confirmations prints the last known state of the beacon nodes that each member uses to confirm attestations. It also
@@ -99,25 +99,25 @@ func (v *statusView) confirmations() {
 				details = append(details, b.Host+": "+b.Detail)
 			}
 		}
-		v.figure(label, fmt.Sprintf("%s needs %d of %d (%s): %s", c.Member, c.Needed, len(views), c.Mode, strings.Join(views, ", ")))
+		v.summaryLine(label, fmt.Sprintf("%s needs %d of %d (%s): %s", c.Member, c.Needed, len(views), c.Mode, strings.Join(views, ", ")))
 		label = ""
 	}
 	if differ || v.all {
 		slices.Sort(details)
 		for _, detail := range slices.Compact(details) {
-			v.figure("", detail)
+			v.summaryLine("", detail)
 		}
 	}
 }
 
-// someOf prints the first itemsPerCode elements of a list, or all of them with --output wide.
-func someOf[T any](v *statusView, label string, list []T, text func(T) string) {
+// printFirstItems prints the first itemsPerCode elements of a list, or all of them with --output wide.
+func printFirstItems[T any](v *statusView, label string, list []T, text func(T) string) {
 	for i, element := range list {
 		if i == itemsPerCode && !v.all {
-			v.figure("", fmt.Sprintf("and %d more (--output wide)", len(list)-i))
+			v.summaryLine("", fmt.Sprintf("and %d more (--output wide)", len(list)-i))
 			return
 		}
-		v.figure(label, text(element))
+		v.summaryLine(label, text(element))
 		label = ""
 	}
 }
@@ -137,14 +137,14 @@ func (v *statusView) chain() {
 		finality = fmt.Sprintf("finalized up to epoch %d", c.FinalizedEpoch)
 	}
 	if c.Fork.Name != "" || finality != "" {
-		v.figure("Chain", c.Fork.Name, finality)
+		v.summaryLine("Chain", c.Fork.Name, finality)
 	}
 	for _, f := range c.ScheduledForks {
 		advice := "update all clients before; status cannot check every one"
 		if !f.Known {
 			advice = "this version does not know it"
 		}
-		v.figure("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s", f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
+		v.summaryLine("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s", f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
 	}
 }
 
@@ -159,5 +159,5 @@ func (v *statusView) depositQueue() {
 	} else if !q.LastExpected.IsZero() {
 		text += ", until about " + q.LastExpected.Local().Format(dayAndTime)
 	}
-	v.figure("Queue", text)
+	v.summaryLine("Queue", text)
 }

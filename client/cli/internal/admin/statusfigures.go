@@ -19,8 +19,8 @@ const (
 	shownPools      = 8
 )
 
-func (v *statusView) figure(label string, parts ...string) {
-	v.paragraph(kit.Padded(label, labelWidth), styleNone, joined("; ", parts...))
+func (v *statusView) summaryLine(label string, parts ...string) {
+	v.paragraph(kit.Padded(label, labelWidth), styleNone, joinNonEmpty("; ", parts...))
 }
 
 func (v *statusView) memberName(id string) string {
@@ -36,14 +36,14 @@ func (v *statusView) members() {
 	c := v.Cluster
 	switch {
 	case c.Leader == "":
-		v.figure("Members", "no leader: changes are not possible")
+		v.summaryLine("Members", "no leader: changes are not possible")
 	case c.FailureTolerance == 0:
-		v.figure("Members", "the cluster stops if it loses a voter")
+		v.summaryLine("Members", "the cluster stops if it loses a voter")
 	default:
-		v.figure("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
+		v.summaryLine("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
 	}
 	if c.HeldFeatureLevel > 0 {
-		v.figure("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be taken back", c.HeldFeatureLevel))
+		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be taken back", c.HeldFeatureLevel))
 	}
 	width := 0
 	for _, m := range c.Members {
@@ -75,8 +75,8 @@ func (v *statusView) memberDetail(m wire.MemberFigures) string {
 	return ""
 }
 
-// inStates returns a text such as "3 free, 1 quarantined".
-func inStates(byState map[string]int64, states []string) string {
+// stateCountsText returns a text such as "3 free, 1 quarantined".
+func stateCountsText(byState map[string]int64, states []string) string {
 	var parts []string
 	for _, state := range states {
 		if n := byState[state]; n > 0 {
@@ -91,7 +91,7 @@ func (v *statusView) keys() {
 	inUse := []string{string(wire.KeyStateHeld), string(wire.KeyStateShared)}
 	others := slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return slices.Contains(inUse, s) })
 	assigned := "none assigned"
-	if states := inStates(k.Counts, inUse); states != "" {
+	if states := stateCountsText(k.Counts, inUse); states != "" {
 		pods := format.Plural(k.Pods, "pod")
 		if k.BrokenPods > 0 {
 			pods = fmt.Sprintf("%d of %s", k.Pods-k.BrokenPods, pods)
@@ -102,13 +102,13 @@ func (v *statusView) keys() {
 	if k.WaitingPods > 0 {
 		waiting = format.Plural(k.WaitingPods, "pod") + " waiting"
 	}
-	v.figure("Keys", assigned, inStates(k.Counts, others), waiting)
+	v.summaryLine("Keys", assigned, stateCountsText(k.Counts, others), waiting)
 	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
 	if len(namespaces) > shownNamespaces && !v.all {
 		namespaces = append(namespaces[:shownNamespaces], "…")
 	}
 	if len(namespaces) > 1 {
-		v.figure("", strings.Join(namespaces, ", "))
+		v.summaryLine("", strings.Join(namespaces, ", "))
 	}
 	v.pools()
 }
@@ -117,10 +117,10 @@ func (v *statusView) pools() {
 	label := "Pools"
 	for i, p := range v.Keys.Pools {
 		if i == shownPools && !v.all {
-			v.figure("", fmt.Sprintf("and %s (--output wide)", format.Plural(len(v.Keys.Pools)-i, "more pool")))
+			v.summaryLine("", fmt.Sprintf("and %s (--output wide)", format.Plural(len(v.Keys.Pools)-i, "more pool")))
 			break
 		}
-		parts := []string{p.Name + ": " + cmp.Or(inStates(p.Keys, kit.KeyStates), "no keys")}
+		parts := []string{p.Name + ": " + cmp.Or(stateCountsText(p.Keys, kit.KeyStates), "no keys")}
 		if copies := p.Spec.Shared.Copies; copies > 0 {
 			parts = append(parts, format.Count(copies, "copy", "copies")+" on "+podsOfPool(p.Pods))
 		}
@@ -132,7 +132,7 @@ func (v *statusView) pools() {
 		if p.KeysInOneGroup > 0 {
 			parts = append(parts, format.Plural(p.KeysInOneGroup, "key")+" in only one group")
 		}
-		v.figure(label, parts...)
+		v.summaryLine(label, parts...)
 		label = ""
 	}
 }
@@ -156,17 +156,17 @@ func podsOfPool(pods []wire.PoolPod) string {
 func (v *statusView) deposits() {
 	d := v.Deposits
 	if d.Pending == 0 {
-		v.figure("Deposits", "none pending")
+		v.summaryLine("Deposits", "none pending")
 		return
 	}
-	v.figure("Deposits", fmt.Sprintf("%d pending: %s", d.Pending, inStates(d.Counts, kit.DepositStates)))
+	v.summaryLine("Deposits", fmt.Sprintf("%d pending: %s", d.Pending, stateCountsText(d.Counts, kit.DepositStates)))
 	explained := slices.ContainsFunc(v.Attention.Items, func(i wire.AttentionItem) bool { return i.Area == wire.AreaDeposits })
 	if d.Waiting.Code != "" && !explained {
-		v.figure("", "waiting: "+cmp.Or(d.Waiting.Detail, d.Waiting.Code))
+		v.summaryLine("", "waiting: "+cmp.Or(d.Waiting.Detail, d.Waiting.Code))
 	}
 }
 
-func (v *statusView) money() {
+func (v *statusView) funding() {
 	if v.Money.Account == "" {
 		return
 	}
@@ -175,7 +175,7 @@ func (v *statusView) money() {
 	if v.Money.KeysLeft > 0 {
 		enough = "enough for " + format.Plural(int(v.Money.KeysLeft), "more key")
 	}
-	v.figure("Money", fmt.Sprintf("%s.%.2s ETH left, %s", whole, fraction+"00", enough))
+	v.summaryLine("Money", fmt.Sprintf("%s.%.2s ETH left, %s", whole, fraction+"00", enough))
 }
 
 func (v *statusView) duties() {
@@ -189,17 +189,17 @@ func (v *statusView) duties() {
 		if !d.Since.IsZero() {
 			period = "since " + d.Since.Local().Format(dayAndTime)
 		}
-		v.figure("Signer", fmt.Sprintf("%s for duties signed, %d not signed %s", format.Plural(d.Signed, "request"), d.Missed, period), silent)
+		v.summaryLine("Signer", fmt.Sprintf("%s for duties signed, %d not signed %s", format.Plural(d.Signed, "request"), d.Missed, period), silent)
 	}
 	v.confirmations()
 	label := "Refused"
 	for i, r := range v.SigningRefusals {
 		if i == itemsPerCode && !v.all {
-			v.figure("", fmt.Sprintf("and %d more (--output wide)", len(v.SigningRefusals)-i))
+			v.summaryLine("", fmt.Sprintf("and %d more (--output wide)", len(v.SigningRefusals)-i))
 			break
 		}
-		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
-		v.figure(label, fmt.Sprintf("%s of %s, last at %s: %s",
+		who := cmp.Or(joinNonEmpty("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")
+		v.summaryLine(label, fmt.Sprintf("%s of %s, last at %s: %s",
 			format.Plural(int(r.Count), "request"), who, r.Last.Local().Format(time.TimeOnly), r.Reason))
 		label = ""
 	}
@@ -211,7 +211,7 @@ func (v *statusView) clouds() {
 	if c.Kubeconfigs > 0 {
 		ready = fmt.Sprintf("%d of %s ready", c.Ready, format.Plural(c.Kubeconfigs, "kubeconfig"))
 	}
-	v.figure("Clouds", inStates(c.Counts, slices.Sorted(maps.Keys(c.Counts))), ready)
+	v.summaryLine("Clouds", stateCountsText(c.Counts, slices.Sorted(maps.Keys(c.Counts))), ready)
 }
 
 func (v *statusView) activity() {
@@ -222,8 +222,8 @@ func (v *statusView) activity() {
 			refused = "(refused: " + e.Refused + ")"
 		}
 		// Servers before 0.10.0 send no summary.
-		summary := cmp.Or(e.Summary, joined(": ", e.Title, v.memberName(e.Object)))
-		v.figure(label, joined(" ", e.At.Local().Format(time.TimeOnly), summary, refused))
+		summary := cmp.Or(e.Summary, joinNonEmpty(": ", e.Title, v.memberName(e.Object)))
+		v.summaryLine(label, joinNonEmpty(" ", e.At.Local().Format(time.TimeOnly), summary, refused))
 		label = ""
 	}
 }

@@ -56,7 +56,7 @@ func (v *statusView) draw() string {
 		v.deposits()
 	}
 	v.depositQueue()
-	v.money()
+	v.funding()
 	v.chain()
 	v.duties()
 	if !v.Unused.Clouds {
@@ -121,7 +121,7 @@ func (v *statusView) headline() {
 		leader = "leader " + v.memberName(v.Cluster.Leader)
 	}
 	// The headline names the leader, because many attention items can push the list of members off the screen.
-	v.paragraph("", style, verdict+" ("+joined(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
+	v.paragraph("", style, verdict+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
 		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.",
@@ -148,8 +148,8 @@ func (v *statusView) attention() {
 		}
 		v.text.WriteString("\n")
 		v.paragraph("", style, title)
-		v.paragraph("  ", styleNone, joined(" ", item.Text, item.Action))
-		v.command("    ", v.remedy(item))
+		v.paragraph("  ", styleNone, joinNonEmpty(" ", item.Text, item.Action))
+		v.command("    ", v.fixCommand(item))
 	}
 	switch {
 	case omitted > 0 && v.all:
@@ -177,9 +177,9 @@ func (v *statusView) notes() {
 	}
 }
 
-// remedy returns the command that resolves an attention item. If a development cluster is low on funds, it returns a
+// fixCommand returns the command that resolves an attention item. If a development cluster is low on funds, it returns a
 // command that adds ETH to the funding account.
-func (v *statusView) remedy(item wire.AttentionItem) string {
+func (v *statusView) fixCommand(item wire.AttentionItem) string {
 	missing, ok := new(big.Float).SetString(kit.InETH(v.Money.MissingWei))
 	if attention.Of(item) != attention.FundsLow || v.localDir == "" || !ok {
 		return item.Command
@@ -189,8 +189,8 @@ func (v *statusView) remedy(item wire.AttentionItem) string {
 	return fmt.Sprintf("%s fund --dir %s --eth %d", shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+oneMoreKey)
 }
 
-// joined joins the parts that are not empty.
-func joined(separator string, parts ...string) string {
+// joinNonEmpty joins the parts that are not empty.
+func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
 }
 

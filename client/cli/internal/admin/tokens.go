@@ -121,13 +121,13 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 		return err
 	}
 	if err := f.show(cmd, created, token); err != nil {
-		return f.withdraw(ctx, c, created.ID, err)
+		return f.revokeUnprinted(ctx, c, created.ID, err)
 	}
 	return nil
 }
 
-// withdraw revokes a token that could not be printed, so that a failed command leaves no valid token behind.
-func (f *tokensCreateFlags) withdraw(ctx context.Context, c *client.Client, id string, cause error) error {
+// revokeUnprinted revokes a token that could not be printed, so that a failed command leaves no valid token behind.
+func (f *tokensCreateFlags) revokeUnprinted(ctx context.Context, c *client.Client, id string, cause error) error {
 	var err error
 	if f.cloud.cloud != "" {
 		err = c.RevokeCloudToken(ctx, f.cloud.project, f.cloud.cloud, id)
@@ -240,14 +240,16 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "POOLS")
 		g.OmitIfAll("POOLS", "")
 		for _, t := range list {
-			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiry(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy,
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiryText(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy,
 				strings.Join(t.Pools, ","))
 		}
 		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
 	})
 }
 
-func namespacesOf(t wire.Token) string { return joined("/", strings.Join(t.Namespaces, ","), t.Pod) }
+func namespacesOf(t wire.Token) string {
+	return joinNonEmpty("/", strings.Join(t.Namespaces, ","), t.Pod)
+}
 
 func tokenState(t wire.Token) string {
 	switch {
@@ -259,7 +261,7 @@ func tokenState(t wire.Token) string {
 	return "active"
 }
 
-func expiry(t wire.Token) string {
+func expiryText(t wire.Token) string {
 	switch {
 	case t.Revoked:
 		return "suspended, and revoked after the backup"
@@ -529,7 +531,7 @@ func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	return f.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: tokens}, func(g *kit.Grid) {
 		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "EXPIRES")
 		for _, t := range tokens {
-			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), expiry(t))
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), expiryText(t))
 		}
 		if slices.ContainsFunc(tokens, func(t wire.Token) bool { return !t.Expires.Equal(expires) }) {
 			g.Note("tokens that were already valid for longer are unchanged")

@@ -86,7 +86,7 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 		if f.dryRun {
 			return f.showTermination(ctx, cmd, c, args[0], args[1])
 		}
-		losses, err := f.losses(ctx, c, args[0], args[1])
+		losses, err := f.namespaceEffects(ctx, c, args[0], args[1])
 		if err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func awaitCloud(
 	}
 	printNotes(cmd, clusterWarnings(status)...)
 	for _, cluster := range status.Clusters {
-		if isReadyNoLonger(cluster) {
+		if failedAfterReady(cluster) {
 			kit.Warn(cmd, project+"/"+cloud+" in "+clusterLine(cluster))
 		}
 	}
@@ -208,24 +208,24 @@ func (p *clusterProgress) show(s wire.LogicalCloudStatus) {
 	}
 }
 
-// isReadyNoLonger reports whether all steps in a cluster were done, and a later problem keeps its kubeconfigs from working.
-func isReadyNoLonger(c wire.CloudClusterStatus) bool {
+// failedAfterReady reports whether all steps in a cluster were done, and a later problem keeps its kubeconfigs from working.
+func failedAfterReady(c wire.CloudClusterStatus) bool {
 	return c.Step == wire.CloudStepReady && !c.Ready
 }
 
 func clusterLine(c wire.CloudClusterStatus) string {
-	if isReadyNoLonger(c) {
-		return c.Reference + ": not ready" + because(c.Reason)
+	if failedAfterReady(c) {
+		return c.Reference + ": not ready" + reasonSuffix(c.Reason)
 	}
 	switch c.Step {
 	case wire.CloudStepReady, wire.CloudStepRemoved, wire.CloudStepDenied, wire.CloudStepFailed:
-		return c.Reference + ": " + string(c.Step) + because(c.Reason)
+		return c.Reference + ": " + string(c.Step) + reasonSuffix(c.Reason)
 	default:
-		return c.Reference + ": waiting for " + string(c.Step) + because(c.Reason)
+		return c.Reference + ": waiting for " + string(c.Step) + reasonSuffix(c.Reason)
 	}
 }
 
-func because(r wire.WaitReason) string {
+func reasonSuffix(r wire.WaitReason) string {
 	if r.Code == "" {
 		return ""
 	}
@@ -262,9 +262,9 @@ func (f *cloudActionFlags) showTermination(ctx context.Context, cmd *cobra.Comma
 	})
 }
 
-// losses returns what a termination is about to do to the namespace in each cluster. Older servers have no preview, so only servers
+// namespaceEffects returns what a termination is about to do to the namespace in each cluster. Older servers have no preview, so only servers
 // that do not answer are an error.
-func (f *cloudActionFlags) losses(ctx context.Context, c *client.Client, project, cloud string) (lines []string, _ error) {
+func (f *cloudActionFlags) namespaceEffects(ctx context.Context, c *client.Client, project, cloud string) (lines []string, _ error) {
 	if f.action != client.Terminate || f.Quiet {
 		return nil, nil
 	}

@@ -105,7 +105,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		r.failed = errors.Join(r.failed, err)
 		if err == nil {
 			r.start(ctx, plan, poolHeading(plan), plan.Changes)
-			warnOf(cmd, plan.Name(), plan.Warnings)
+			printWarnings(cmd, plan.Name(), plan.Warnings)
 			for _, caution := range plan.Cautions {
 				printNotes(cmd, "caution: "+plan.Name()+": "+caution)
 			}
@@ -120,7 +120,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		r.failed = errors.Join(r.failed, err)
 		if err == nil {
 			planned = append(planned, plan)
-			warnOf(cmd, plan.Name(), plan.Warnings)
+			printWarnings(cmd, plan.Name(), plan.Warnings)
 		}
 		if err == nil && r.start(ctx, plan, cloudHeading(plan), plan.Changes) && f.wait {
 			started = append(started, plan)
@@ -140,13 +140,13 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		status, err := awaitCloud(ctx, a, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
 		r.failed = errors.Join(r.failed, err)
 		if err == nil && plan.Action != "" {
-			r.say("logical cloud %s/%s is %s", plan.Project, plan.Cloud, status.State)
+			r.printLine("logical cloud %s/%s is %s", plan.Project, plan.Cloud, status.State)
 		}
 	}
 	return r.end()
 }
 
-func warnOf(cmd *cobra.Command, name string, warnings []string) {
+func printWarnings(cmd *cobra.Command, name string, warnings []string) {
 	for _, warning := range warnings {
 		kit.Warn(cmd, name+": "+warning)
 	}
@@ -187,18 +187,18 @@ type applyRun struct {
 // start prints a plan and applies it, unless this is a dry run. It reports whether the plan was applied successfully.
 func (r *applyRun) start(ctx context.Context, plan anyPlan, heading string, changes []document.Change) bool {
 	r.plans = append(r.plans, plan)
-	r.say("%s", heading)
+	r.printLine("%s", heading)
 	signs := map[string]string{document.Add: "+", document.Modify: "~", document.Remove: "-", document.Keep: "! kept:"}
 	for _, change := range changes {
-		r.say("  %s %s %s", signs[change.Operation], change.Kind, change.Name)
+		r.printLine("  %s %s %s", signs[change.Operation], change.Kind, change.Name)
 		for _, line := range change.Details {
-			r.say("      %s", line)
+			r.printLine("      %s", line)
 		}
 	}
-	return !r.flags.dryRun && r.succeeded(plan, plan.Apply(ctx))
+	return !r.flags.dryRun && r.recordResult(plan, plan.Apply(ctx))
 }
 
-func (r *applyRun) succeeded(plan anyPlan, err error) bool {
+func (r *applyRun) recordResult(plan anyPlan, err error) bool {
 	if err != nil {
 		r.failed = errors.Join(r.failed, fmt.Errorf("%s: %w", plan.Name(), err))
 	}
@@ -221,8 +221,8 @@ func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *clien
 	for _, plan := range started {
 		status, err := plan.Delete(ctx)
 		printNotes(cmd, clusterWarnings(status)...)
-		if r.succeeded(plan, err) {
-			r.say("logical cloud %s/%s deleted", plan.Project, plan.Cloud)
+		if r.recordResult(plan, err) {
+			r.printLine("logical cloud %s/%s deleted", plan.Project, plan.Cloud)
 		}
 	}
 }
@@ -232,12 +232,12 @@ func (r *applyRun) end() error {
 		return errors.Join(r.failed, r.flags.Print(r.out, r.plans, nil))
 	}
 	if r.flags.dryRun {
-		r.say("dry run: nothing was changed")
+		r.printLine("dry run: nothing was changed")
 	}
 	return r.failed
 }
 
-func (r *applyRun) say(format string, args ...any) {
+func (r *applyRun) printLine(format string, args ...any) {
 	if r.flags.Form == kit.OutputTable && !r.flags.Quiet {
 		fmt.Fprintln(r.out, kit.OneLine(fmt.Sprintf(format, args...)))
 	}

@@ -14,10 +14,10 @@ import (
 
 var cloudParents = []string{"project", "logical cloud"}
 
-func ReferenceKind() kind[wire.ClusterReference] {
+func ReferenceKind() objectKind[wire.ClusterReference] {
 	metadata := func(r *wire.ClusterReference) *wire.ObjectMetadata { return &r.Metadata }
-	return kind[wire.ClusterReference]{
-		one: "cluster reference", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
+	return objectKind[wire.ClusterReference]{
+		singular: "cluster reference", parents: cloudParents, verb: "add", createdText: "added", metadata: metadata, planned: true,
 		changeExample: "references update shop/web eu --description Frankfurt",
 		examples:      "  keysteward clouds references add shop web eu --provider acme --cluster eu",
 		columns: describedColumns(metadata,
@@ -25,7 +25,7 @@ func ReferenceKind() kind[wire.ClusterReference] {
 			column[wire.ClusterReference]{"CLUSTER", func(r wire.ClusterReference) any { return r.Spec.Cluster }},
 			column[wire.ClusterReference]{"LOAD BALANCER", func(r wire.ClusterReference) any { return r.Spec.LoadBalancerIP }},
 		),
-		objects: func(c *client.Client, p []string) objects[wire.ClusterReference] {
+		objects: func(c *client.Client, p []string) objectClient[wire.ClusterReference] {
 			return c.References(p[0], p[1])
 		},
 	}
@@ -62,10 +62,10 @@ func (f *referenceFields) apply(_ context.Context, cmd *cobra.Command, _ *client
 	return nil
 }
 
-func PermissionKind() kind[wire.UserPermission] {
+func PermissionKind() objectKind[wire.UserPermission] {
 	metadata := func(p *wire.UserPermission) *wire.ObjectMetadata { return &p.Metadata }
-	return kind[wire.UserPermission]{
-		one: "user permission", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
+	return objectKind[wire.UserPermission]{
+		singular: "user permission", parents: cloudParents, verb: "add", createdText: "added", metadata: metadata, planned: true,
 		changeExample: "permissions update shop/web pods --verbs get,list --update",
 		examples: `  keysteward clouds permissions add shop web pods --resources pods,pods/log --verbs get,list,watch
   keysteward clouds permissions add shop web apps --api-groups apps --resources deployments --verbs '*'
@@ -80,7 +80,7 @@ func PermissionKind() kind[wire.UserPermission] {
 			column[wire.UserPermission]{"NAMES", func(p wire.UserPermission) any { return strings.Join(p.Spec.ResourceNames, ",") }},
 			column[wire.UserPermission]{"FOR", func(p wire.UserPermission) any { return cmp.Or(subjectsText(p.Spec.Users, p.Spec.Groups), "all") }},
 		),
-		objects: func(c *client.Client, p []string) objects[wire.UserPermission] {
+		objects: func(c *client.Client, p []string) objectClient[wire.UserPermission] {
 			return c.Permissions(p[0], p[1])
 		},
 	}
@@ -157,14 +157,14 @@ func (f *permissionFields) apply(ctx context.Context, cmd *cobra.Command, c *cli
 	return nil
 }
 
-func QuotaKind() kind[wire.ClusterQuota] {
+func QuotaKind() objectKind[wire.ClusterQuota] {
 	metadata := func(q *wire.ClusterQuota) *wire.ObjectMetadata { return &q.Metadata }
-	return kind[wire.ClusterQuota]{
-		one: "cluster quota", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
+	return objectKind[wire.ClusterQuota]{
+		singular: "cluster quota", parents: cloudParents, verb: "add", createdText: "added", metadata: metadata, planned: true,
 		changeExample: "quotas update shop/web small --hard pods=40 --update",
 		examples:      "  keysteward clouds quotas add shop web small --hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
-		columns:       describedColumns(metadata, column[wire.ClusterQuota]{"HARD", func(q wire.ClusterQuota) any { return pairs(q.Spec) }}),
-		objects: func(c *client.Client, p []string) objects[wire.ClusterQuota] {
+		columns:       describedColumns(metadata, column[wire.ClusterQuota]{"HARD", func(q wire.ClusterQuota) any { return pairsText(q.Spec) }}),
+		objects: func(c *client.Client, p []string) objectClient[wire.ClusterQuota] {
 			return c.Quotas(p[0], p[1])
 		},
 	}

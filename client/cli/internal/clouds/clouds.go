@@ -41,18 +41,18 @@ func CloudsCommand(a *kit.App) *cobra.Command {
 	providers := ProviderKind()
 	clouds := CloudKind()
 	commands := []*cobra.Command{
-		kit.Group("projects", "Manage projects", projects.commands(a, func() fields[wire.Project] { return noFields[wire.Project]{} })...),
+		kit.Group("projects", "Manage projects", projects.commands(a, func() objectFlags[wire.Project] { return noFields[wire.Project]{} })...),
 		kit.Group("providers", "Manage cluster providers",
-			providers.commands(a, func() fields[wire.ClusterProvider] { return &rsyncFlags{} })...),
+			providers.commands(a, func() objectFlags[wire.ClusterProvider] { return &rsyncFlags{} })...),
 		kubernetesClustersCommand(a),
 		clouds.listCommand(a), clouds.getCommand(a), clouds.createCommand(a, &cloudFields{}),
 		clouds.updateCommand(a, "change", &cloudFields{}), clouds.deleteCommand(a),
 		kit.Group("references", "Manage cluster references",
-			ReferenceKind().commands(a, func() fields[wire.ClusterReference] { return &referenceFields{} })...),
+			ReferenceKind().commands(a, func() objectFlags[wire.ClusterReference] { return &referenceFields{} })...),
 		kit.Group("permissions", "Manage user permissions",
-			PermissionKind().commands(a, func() fields[wire.UserPermission] { return &permissionFields{} })...),
-		kit.Group("quotas", "Manage cluster quotas", QuotaKind().commands(a, func() fields[wire.ClusterQuota] { return &quotaFields{} })...),
-		kit.Group("kv", "Manage key-values", KeyValuesKind().commands(a, func() fields[wire.KeyValues] { return &keyValuesFields{} })...),
+			PermissionKind().commands(a, func() objectFlags[wire.UserPermission] { return &permissionFields{} })...),
+		kit.Group("quotas", "Manage cluster quotas", QuotaKind().commands(a, func() objectFlags[wire.ClusterQuota] { return &quotaFields{} })...),
+		kit.Group("kv", "Manage key-values", KeyValuesKind().commands(a, func() objectFlags[wire.KeyValues] { return &keyValuesFields{} })...),
 	}
 	commands = slices.Concat(commands, subjectCommands(a), actionCommands(a))
 	g := kit.Group("clouds", "Manage logical clouds", append(commands, cloudStatusCommand(a), importEMCOCommand(a))...)
@@ -66,34 +66,34 @@ func describedColumns[T any](metadata func(*T) *wire.ObjectMetadata, between ...
 	return append(columns, column[T]{"DESCRIPTION", func(t T) any { return metadata(&t).Description }})
 }
 
-func ProjectKind() kind[wire.Project] {
+func ProjectKind() objectKind[wire.Project] {
 	metadata := func(p *wire.Project) *wire.ObjectMetadata { return &p.Metadata }
-	return kind[wire.Project]{
-		one: "project", verb: "create", past: "created", metadata: metadata, columns: describedColumns(metadata),
+	return objectKind[wire.Project]{
+		singular: "project", verb: "create", createdText: "created", metadata: metadata, columns: describedColumns(metadata),
 		changeExample: "projects update shop --description 'the new web shop'",
 		examples:      "  keysteward clouds projects create shop --description 'the web shop'",
-		objects:       func(c *client.Client, _ []string) objects[wire.Project] { return c.Projects() },
+		objects:       func(c *client.Client, _ []string) objectClient[wire.Project] { return c.Projects() },
 	}
 }
 
-func ProviderKind() kind[wire.ClusterProvider] {
+func ProviderKind() objectKind[wire.ClusterProvider] {
 	metadata := func(p *wire.ClusterProvider) *wire.ObjectMetadata { return &p.Metadata }
-	return kind[wire.ClusterProvider]{
-		one: "cluster provider", verb: "create", past: "created", metadata: metadata, columns: append(describedColumns(metadata), rsyncColumn()),
+	return objectKind[wire.ClusterProvider]{
+		singular: "cluster provider", verb: "create", createdText: "created", metadata: metadata, columns: append(describedColumns(metadata), rsyncColumn()),
 		changeExample: "providers update acme --description 'our data centers'",
 		examples: `  keysteward clouds providers create acme
   keysteward clouds providers create edge --via-rsync rsync.emco:9031 --etcd-endpoints emco-etcd.emco:2379`,
-		objects: func(c *client.Client, _ []string) objects[wire.ClusterProvider] {
+		objects: func(c *client.Client, _ []string) objectClient[wire.ClusterProvider] {
 			return providerObjects{client.Editable[wire.ClusterProvider]{Objects: c.ClusterProviders()}}
 		},
 	}
 }
 
-func CloudKind() kind[wire.LogicalCloud] {
+func CloudKind() objectKind[wire.LogicalCloud] {
 	metadata := func(l *wire.LogicalCloud) *wire.ObjectMetadata { return &l.Metadata }
-	return kind[wire.LogicalCloud]{
-		one: "logical cloud", parents: []string{"project"}, verb: "create",
-		past: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
+	return objectKind[wire.LogicalCloud]{
+		singular: "logical cloud", parents: []string{"project"}, verb: "create",
+		createdText: "created; apply it to its clusters with keysteward clouds instantiate", metadata: metadata,
 		planned: true, filter: cloudFilter,
 		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {
 			return cloudfile.Export(ctx, c, p[0], l)
@@ -106,11 +106,11 @@ func CloudKind() kind[wire.LogicalCloud] {
 			column[wire.LogicalCloud]{"NAMESPACE", func(l wire.LogicalCloud) any { return l.Spec.Namespace }},
 			column[wire.LogicalCloud]{"USER", func(l wire.LogicalCloud) any { return subjectsText(cloudfile.Users(l.Spec), l.Spec.Groups) }},
 			column[wire.LogicalCloud]{"KEY", func(l wire.LogicalCloud) any { return l.Spec.KeyAlgorithm }},
-			column[wire.LogicalCloud]{"EXPIRATION", func(l wire.LogicalCloud) any { return expiration(l.Spec.ExpirationSeconds) }},
-			column[wire.LogicalCloud]{"LABELS", func(l wire.LogicalCloud) any { return pairs(l.Spec.Labels) }},
+			column[wire.LogicalCloud]{"EXPIRATION", func(l wire.LogicalCloud) any { return expirationText(l.Spec.ExpirationSeconds) }},
+			column[wire.LogicalCloud]{"LABELS", func(l wire.LogicalCloud) any { return pairsText(l.Spec.Labels) }},
 			column[wire.LogicalCloud]{"ROLES", func(l wire.LogicalCloud) any { return strings.Join(kit.Each(l.Spec.ClusterRoles, grantText), ",") }},
 		),
-		objects: func(c *client.Client, p []string) objects[wire.LogicalCloud] {
+		objects: func(c *client.Client, p []string) objectClient[wire.LogicalCloud] {
 			return c.LogicalClouds(p[0])
 		},
 	}
@@ -126,15 +126,15 @@ func cloudFilter(l *kit.Listing, cmd *cobra.Command) func(wire.LogicalCloud) boo
 	}
 }
 
-func expiration(seconds int64) string {
+func expirationText(seconds int64) string {
 	if seconds == 0 {
 		return "default"
 	}
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// pairs returns sorted pairs, such as a=1,b=2.
-func pairs(of map[string]string) string {
+// pairsText returns sorted pairs, such as a=1,b=2.
+func pairsText(of map[string]string) string {
 	var texts []string
 	for key, value := range of {
 		texts = append(texts, key+"="+value)

@@ -43,7 +43,7 @@ func (f *cloudStatusFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 		if f.watch {
-			return f.follow(ctx, cmd, c, args)
+			return f.watchStatus(ctx, cmd, c, args)
 		}
 		status, err := c.CloudStatus(ctx, args[0], args[1])
 		if err != nil {
@@ -58,8 +58,8 @@ func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStat
 	return f.Print(cmd.OutOrStdout(), status, func(g *kit.Grid) { cloudStatusTable(g, status, !oneTable) })
 }
 
-// follow prints the status after each change. An interruption is the normal way to end it, and is not an error.
-func (f *cloudStatusFlags) follow(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+// watchStatus prints the status after each change. An interruption is the normal way to end it, and is not an error.
+func (f *cloudStatusFlags) watchStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	var last *wire.LogicalCloudStatus
 	var failure error
 	_, err := c.AwaitCloud(ctx, args[0], args[1], func(wire.LogicalCloudStatus) bool { return failure != nil },
@@ -90,7 +90,7 @@ func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
 	g.Header("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWS AT", "REASON")
 	for _, cluster := range s.Clusters {
 		g.Row(cluster.Reference, cluster.ClusterProvider+"/"+cluster.Cluster, kit.YesNo(cluster.Ready), cluster.Step,
-			kit.TimeText(cluster.Certificate.NotAfter), kit.TimeText(cluster.Certificate.RenewAt), strings.TrimPrefix(because(cluster.Reason), ": "))
+			kit.TimeText(cluster.Certificate.NotAfter), kit.TimeText(cluster.Certificate.RenewAt), strings.TrimPrefix(reasonSuffix(cluster.Reason), ": "))
 	}
 	if withUsers {
 		cloudUserRows(g, s)
@@ -109,11 +109,11 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	var rows [][]any
 	needed := false
 	for _, cluster := range s.Clusters {
-		for i, u := range pointedTo(cluster.Users) {
+		for i, u := range valueOrZero(cluster.Users) {
 			needed = needed || i > 0 || u.Credential == "token"
 			rows = append(rows, []any{
 				u.UserName, cluster.Reference, u.Credential, kit.YesNo(u.Ready), kit.TimeText(u.Certificate.NotAfter),
-				strings.TrimPrefix(because(u.Reason), ": "),
+				strings.TrimPrefix(reasonSuffix(u.Reason), ": "),
 			})
 		}
 	}
@@ -129,7 +129,7 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 
 func teamNotes(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
-		for _, u := range pointedTo(cluster.Users) {
+		for _, u := range valueOrZero(cluster.Users) {
 			if u.Members != nil {
 				lines = append(lines, fmt.Sprintf("team %s has %s in %s", u.UserName, format.Plural(*u.Members, "member"), cluster.Reference))
 			}
@@ -143,7 +143,7 @@ func teamNotes(s wire.LogicalCloudStatus) (lines []string) {
 func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
 		prefix := fmt.Sprintf("warning: %s/%s in %s: ", s.Project, s.Cloud, cluster.Reference)
-		for _, remark := range pointedTo(cluster.Remarks) {
+		for _, remark := range valueOrZero(cluster.Remarks) {
 			lines = append(lines, prefix+remark)
 		}
 		switch {
@@ -175,8 +175,8 @@ func printNotes(cmd *cobra.Command, lines ...string) {
 	}
 }
 
-// pointedTo returns the value that pointer points to, or the zero value if pointer is nil.
-func pointedTo[T any](pointer *T) (value T) {
+// valueOrZero returns the value that pointer points to, or the zero value if pointer is nil.
+func valueOrZero[T any](pointer *T) (value T) {
 	if pointer != nil {
 		value = *pointer
 	}

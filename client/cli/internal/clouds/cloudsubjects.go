@@ -257,12 +257,12 @@ func subjectListCommand(a *kit.App, what string, subjectsOf func(wire.LogicalClo
 }
 
 // cloudsAt returns all logical clouds, those of a project, or one.
-func cloudsAt(ctx context.Context, c *client.Client, path []string) ([]placed[wire.LogicalCloud], error) {
+func cloudsAt(ctx context.Context, c *client.Client, path []string) ([]objectWithParents[wire.LogicalCloud], error) {
 	if len(path) < len(cloudParents) {
 		return CloudKind().allBelow(ctx, c, path)
 	}
 	cloud, err := c.LogicalClouds(path[0]).Get(ctx, path[1])
-	return []placed[wire.LogicalCloud]{{path[:1], cloud}}, err
+	return []objectWithParents[wire.LogicalCloud]{{path[:1], cloud}}, err
 }
 
 func subjectTable(g *kit.Grid, what string, list []listedSubject, withParents bool) {

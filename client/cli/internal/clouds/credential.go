@@ -119,7 +119,7 @@ func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
 	defer c.Close()
 	ctx, cancel := f.Limit(cmd.Context())
 	defer cancel()
-	err = f.answer(ctx, cmd, a, c)
+	err = f.printCredential(ctx, cmd, a, c)
 	if token, _ := a.LookupEnv(UserTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
 		// The error is not wrapped, because that would add the usual advice about --token-file, which is wrong here.
 		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
@@ -127,10 +127,10 @@ func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return err
 }
 
-func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+func (f *credentialFlags) printCredential(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	log := f.Logger(cmd)
 	source := &credential.Source{
-		For: f.cacheFor, Means: meaning,
+		For: f.cacheFor, Means: classifyError,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
 			// Print messages about retries only if kubectl is blocked until a retry succeeds. That is the case when there is
@@ -142,7 +142,7 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 			return f.fetch(ctx, c, wait)
 		},
 		Current: func(ctx context.Context, kept credential.Credential) (bool, error) {
-			return f.current(ctx, c, kept)
+			return f.isCurrent(ctx, c, kept)
 		},
 	}
 	if f.cacheFor > 0 {
@@ -168,7 +168,7 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
 	o := f.options()
 	text, err := c.Kubeconfig(ctx, o)
-	if wait && meaning(err) == credential.Pending {
+	if wait && classifyError(err) == credential.Pending {
 		o.Hold = 0
 		text, err = c.AwaitKubeconfig(ctx, o, nil)
 	}
@@ -187,14 +187,14 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 // outage, and only Kubernetes knows whether its service account was deleted and created again.
 const tokenReuse = 10 * time.Minute
 
-// current reports whether the cached credential is still the newest one.
-func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
+// isCurrent reports whether the cached credential is still the newest one.
+func (f *credentialFlags) isCurrent(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
 	reusable := f.Saved.SSO && time.Since(kept.NotBefore) < min(tokenReuse, kept.NotAfter.Sub(kept.NotBefore)/2)
 	if kept.Token != "" && !reusable {
 		return false, nil
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
-	if meaning(err) == credential.Gone {
+	if classifyError(err) == credential.Gone {
 		// Drop the error, which says neither why the certificate is unavailable nor who has
 		// answered. The caller then requests a new certificate, and that answer says both.
 		return false, nil
@@ -202,15 +202,15 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 	return serial != "" && serial == cmp.Or(kept.Serial, kept.Version), err
 }
 
-// outages are the reasons for which the servers cannot use a Kubernetes cluster at all. kubectl does not wait for their end.
-var outages = []string{"cluster-unreachable", "cluster-authority", "cluster-unauthorized"}
+// outageReasons are the reasons for which the servers cannot use a Kubernetes cluster at all. kubectl does not wait for their end.
+var outageReasons = []string{"cluster-unreachable", "cluster-authority", "cluster-unauthorized"}
 
-// meaning decides what an error of the server means for the cached certificate.
-func meaning(err error) credential.Meaning {
+// classifyError decides what an error of the server means for the cached certificate.
+func classifyError(err error) credential.Meaning {
 	pending, isPending := errors.AsType[*client.KubeconfigPendingError](err)
 	problem, answered := errors.AsType[*client.Problem](err)
 	switch {
-	case isPending && slices.Contains(outages, pending.Pending.Reason):
+	case isPending && slices.Contains(outageReasons, pending.Pending.Reason):
 		return credential.Away
 	case isPending:
 		return credential.Pending
@@ -252,8 +252,8 @@ func (f *credentialFlags) cacheFolder(a *kit.App) (folder string, err error) {
 
 var errSignedOut = errors.New("you are not signed in")
 
-// unseenTimeout limits the wait while a shell completes a word, because the shell then accepts no input.
-const unseenTimeout = 3 * time.Second
+// completionTimeout limits the wait while a shell completes a word, because the shell then accepts no input.
+const completionTimeout = 3 * time.Second
 
 // runSignedIn answers kubectl with a person's session, and renews the session if it has ended.
 func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
@@ -261,9 +261,9 @@ func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
 	info, _ := a.LookupEnv(credential.ExecInfo)
 	completes := credential.IsInteractive(info) && kit.IsDiscarded(cmd.ErrOrStderr())
 	if completes && !cmd.Flags().Changed("timeout") {
-		f.Timeout = unseenTimeout
+		f.Timeout = completionTimeout
 	}
-	err := f.answerWithSession(cmd, a, saved)
+	err := f.printCredentialWithSession(cmd, a, saved)
 	if !errors.Is(err, errSignedOut) {
 		return err
 	}
@@ -276,10 +276,10 @@ func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
 	if err := saved.Renew(cmd.Context(), f.Token, signIn, waiting); err != nil {
 		return err
 	}
-	return f.answerWithSession(cmd, a, saved)
+	return f.printCredentialWithSession(cmd, a, saved)
 }
 
-func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, saved sso.Saved) (err error) {
+func (f *credentialFlags) printCredentialWithSession(cmd *cobra.Command, a *kit.App, saved sso.Saved) (err error) {
 	f.Saved, f.Token, err = saved.Read()
 	if err != nil {
 		return err
@@ -301,14 +301,14 @@ func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, save
 	defer c.Close()
 	ctx, cancel := f.Limit(cmd.Context())
 	defer cancel()
-	err = f.answer(ctx, cmd, a, c)
+	err = f.printCredential(ctx, cmd, a, c)
 	// Refusals are not wrapped, because the usual advice about tokens is wrong here.
 	switch refusal, _ := errors.AsType[*client.Problem](err); {
 	case client.IsType(err, client.TypeUnauthenticated):
 		return fmt.Errorf("%w (%s)", errSignedOut, refusal.Detail)
 	case client.IsType(err, client.TypeForbidden):
 		return errors.New(refusal.Detail)
-	case meaning(err) == credential.Away, meaning(err) == credential.Pending:
+	case classifyError(err) == credential.Away, classifyError(err) == credential.Pending:
 		saved.RememberFailure(subject, err)
 	}
 	return err
@@ -318,7 +318,7 @@ func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, save
 // version first, so that a change in between makes the token look outdated.
 func (f *credentialFlags) fetchWithVersion(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
 	version, err := c.CertificateSerial(ctx, f.options())
-	if meaning(err) == credential.Away {
+	if classifyError(err) == credential.Away {
 		return credential.Credential{}, err
 	}
 	// Other errors are dropped, because only the answer to the next request has their reason.

@@ -19,17 +19,17 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-func KeyValuesKind() kind[wire.KeyValues] {
+func KeyValuesKind() objectKind[wire.KeyValues] {
 	metadata := func(k *wire.KeyValues) *wire.ObjectMetadata { return &k.Metadata }
-	return kind[wire.KeyValues]{
-		one: "key-values", parents: cloudParents, verb: "add", past: "added", metadata: metadata,
+	return objectKind[wire.KeyValues]{
+		singular: "key-values", parents: cloudParents, verb: "add", createdText: "added", metadata: metadata,
 		changeExample: "kv update shop/web settings --set region=us",
 		examples: `  keysteward clouds kv add shop web settings --set region=eu --set tier=1
   keysteward clouds kv add shop web settings --file settings.yaml`,
 		columns: describedColumns(metadata, column[wire.KeyValues]{"KEY-VALUES", func(k wire.KeyValues) any {
 			return strings.Join(kit.Each(k.Spec.Kv, func(kv json.RawMessage) string { return string(kv) }), " ")
 		}}),
-		objects: func(c *client.Client, p []string) objects[wire.KeyValues] {
+		objects: func(c *client.Client, p []string) objectClient[wire.KeyValues] {
 			return c.KeyValues(p[0], p[1])
 		},
 	}

@@ -69,7 +69,7 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
   keysteward kubeconfig get shop web eu --merge --exec --set-current
   keysteward kubeconfig get shop web --user bob --exec --out bob.kubeconfig
   keysteward kubeconfig get --merge`,
-		Args: cloudOrNothing,
+		Args: optionalCloudArguments,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, waitTimeout)
@@ -89,15 +89,15 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
-// cloudOrNothing leaves it to the command to demand a cloud, because that depends on the credentials.
-func cloudOrNothing(cmd *cobra.Command, args []string) error {
+// optionalCloudArguments leaves it to the command to demand a cloud, because that depends on the credentials.
+func optionalCloudArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return cloudAndMaybeReference(cmd, args)
+	return cloudArguments(cmd, args)
 }
 
-func cloudAndMaybeReference(cmd *cobra.Command, args []string) error {
+func cloudArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 3 {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 		if kit.UsesSSO(cmd) {
 			return f.getOwn(ctx, cmd, a, c, args)
 		}
-		if err := cloudAndMaybeReference(cmd, args); err != nil {
+		if err := cloudArguments(cmd, args); err != nil {
 			return fmt.Errorf("%w; only after keysteward login --sso can you omit them", err)
 		}
 		o := f.options(args)
@@ -158,8 +158,8 @@ func (f *kubeconfigFlags) options(args []string) client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: args[0], Cloud: args[1], Reference: cmp.Or(args[2:]...), User: f.user, Exec: f.exec}
 }
 
-// received is the kubeconfig of one user of one cloud, as the server sent it.
-type received struct {
+// fetchedKubeconfig is the kubeconfig of one user of one cloud, as the server sent it.
+type fetchedKubeconfig struct {
 	origin kubefile.Origin
 	text   []byte
 	// plugin, if set, replaces the credentials.
@@ -170,12 +170,12 @@ type received struct {
 
 func (f *kubeconfigFlags) receive(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions,
-) (received, error) {
+) (fetchedKubeconfig, error) {
 	var warnings []string
 	o.Warnings = &warnings
 	text, err := f.get(ctx, cmd, a, c, o)
 	if err != nil {
-		return received{}, err
+		return fetchedKubeconfig{}, err
 	}
 	for _, warning := range warnings {
 		kit.Warn(cmd, warning)
@@ -183,10 +183,10 @@ func (f *kubeconfigFlags) receive(
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		clear(text)
-		return received{}, err
+		return fetchedKubeconfig{}, err
 	}
 	origin := kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}
-	return received{origin: origin, text: text, warned: len(warnings) > 0}, nil
+	return fetchedKubeconfig{origin: origin, text: text, warned: len(warnings) > 0}, nil
 }
 
 func (f *kubeconfigFlags) get(

@@ -17,7 +17,7 @@ import (
 )
 
 // deliver checks kubeconfigs, and then merges them, or writes them as one.
-func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, all ...received) error {
+func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, all ...fetchedKubeconfig) error {
 	var copies [][]byte
 	defer func() { clearAll(copies) }()
 	for i, got := range all {
@@ -35,7 +35,7 @@ func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *ki
 	if f.merge {
 		return f.mergeInto(ctx, cmd, a, all)
 	}
-	whole, err := joined(all)
+	whole, err := combineKubeconfigs(all)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *ki
 	return f.write(cmd, whole)
 }
 
-func joined(all []received) (_ []byte, err error) {
+func combineKubeconfigs(all []fetchedKubeconfig) (_ []byte, err error) {
 	texts := make([][]byte, len(all))
 	defer clearAll(texts)
 	for i, got := range all {
@@ -73,7 +73,7 @@ func (d yamlDocument) MarshalJSON() ([]byte, error) { return yaml.YAMLToJSON(d) 
 func tokenExpiry(text []byte) (first time.Time) {
 	// The error is ignored, because the caller has already validated the kubeconfig.
 	config, _ := kubeconfig.Load(text)
-	for _, user := range pointedTo(config).AuthInfos {
+	for _, user := range valueOrZero(config).AuthInfos {
 		_, ends := kubeconfig.TokenValidity(user.Token)
 		endsSooner := !ends.IsZero() && ends.Before(first)
 		if first.IsZero() || endsSooner {
@@ -119,7 +119,7 @@ func (f *kubeconfigFlags) mergePaths(a *kit.App) []string {
 }
 
 // mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the others out.
-func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []received) error {
+func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []fetchedKubeconfig) error {
 	paths := f.mergePaths(a)
 	total := kubefile.Merged{Files: f.removed.Files}
 	var taken []error
@@ -152,7 +152,7 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 	return errors.Join(taken...)
 }
 
-// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether she or the cloud has changed the namespace.
+// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether the user or the cloud has changed the namespace.
 func (f *kubeconfigFlags) noteOtherNamespaces(cmd *cobra.Command, merged kubefile.Merged) {
 	for _, name := range merged.Contexts {
 		if namespace, differs := merged.OtherNamespaces[name]; differs && !f.Quiet {

@@ -46,7 +46,7 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 		failures = append(failures, f.removeEnded(ctx, cmd, a, c, own))
 	}
 	f.choosesContext = len(args) > 0 || (isOfOneProject(own) && !f.removed.Current)
-	var all []received
+	var all []fetchedKubeconfig
 	for _, r := range wanted {
 		got, err := f.receiveOwn(ctx, cmd, a, c, r)
 		if err != nil {
@@ -56,7 +56,7 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 		all = append(all, got)
 	}
 	// The first one can become kubectl's current context.
-	slices.SortStableFunc(all, func(a, b received) int { return a.doubt() - b.doubt() })
+	slices.SortStableFunc(all, func(a, b fetchedKubeconfig) int { return a.failureRank() - b.failureRank() })
 	if len(all) > 0 {
 		failures = append(failures, f.deliver(ctx, cmd, a, all...))
 	}
@@ -72,8 +72,8 @@ func isOfOneProject(own wire.OwnClouds) bool {
 	return !slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool { return c.Project != own.Clouds[0].Project })
 }
 
-// doubt is higher for a kubeconfig that is less likely to work.
-func (r received) doubt() int {
+// failureRank is higher for a kubeconfig that is less likely to work.
+func (r fetchedKubeconfig) failureRank() int {
 	switch {
 	case r.unavailable:
 		return 2
@@ -85,7 +85,7 @@ func (r received) doubt() int {
 
 func (f *kubeconfigFlags) receiveOwn(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, r ownRequest,
-) (received, error) {
+) (fetchedKubeconfig, error) {
 	o := r.KubeconfigOptions
 	o.Exec = true
 	got, err := f.receive(ctx, cmd, a, c, o)
@@ -148,8 +148,8 @@ func (f *kubeconfigFlags) removeEnded(ctx context.Context, cmd *cobra.Command, a
 	}
 	f.removed, err = kubefile.RemoveByPlugin(ctx, f.mergePaths(a), func(args []string, origin kubefile.Origin) bool {
 		user, session := signedInAs(args)
-		isHers := origin.ClusterID == cluster.ClusterID && session == f.Saved.Name
-		return isHers && !hasContext(own, user, origin)
+		fromThisSession := origin.ClusterID == cluster.ClusterID && session == f.Saved.Name
+		return fromThisSession && !hasContext(own, user, origin)
 	})
 	if err != nil || f.Quiet {
 		return err

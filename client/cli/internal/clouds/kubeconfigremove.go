@@ -34,7 +34,7 @@ The command needs no server and revokes nothing: copies of the credential stay v
 			if onlyFlag || areContexts(args) {
 				return nil
 			}
-			return cloudAndMaybeReference(cmd, args)
+			return cloudArguments(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}

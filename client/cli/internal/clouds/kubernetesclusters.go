@@ -24,10 +24,10 @@ func kubernetesClustersCommand(a *kit.App) *cobra.Command {
 		register, update, checkClusterCommand(a), moveCloudsCommand(a), k.listCommand(a), k.getCommand(a), deleteClusterCommand(a))
 }
 
-func KubernetesClusterKind() kind[wire.KubernetesCluster] {
+func KubernetesClusterKind() objectKind[wire.KubernetesCluster] {
 	metadata := func(k *wire.KubernetesCluster) *wire.ObjectMetadata { return &k.Metadata }
-	return kind[wire.KubernetesCluster]{
-		one: "Kubernetes cluster", parents: []string{"cluster provider"}, metadata: metadata,
+	return objectKind[wire.KubernetesCluster]{
+		singular: "Kubernetes cluster", parents: []string{"cluster provider"}, metadata: metadata,
 		columns: describedColumns(metadata,
 			column[wire.KubernetesCluster]{"SERVER", func(k wire.KubernetesCluster) any { return k.Status.Server }},
 			column[wire.KubernetesCluster]{"AUTHORITY", func(k wire.KubernetesCluster) any { return caOf(k) }},
@@ -38,10 +38,10 @@ func KubernetesClusterKind() kind[wire.KubernetesCluster] {
 				"CREDENTIAL EXPIRES", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.CredentialExpires) },
 			},
 			column[wire.KubernetesCluster]{"USERS GET", func(k wire.KubernetesCluster) any { return k.Status.UserCredential }},
-			column[wire.KubernetesCluster]{"USER ENDPOINT", func(k wire.KubernetesCluster) any { return pointedTo(k.Spec.UserEndpoint) }},
+			column[wire.KubernetesCluster]{"USER ENDPOINT", func(k wire.KubernetesCluster) any { return valueOrZero(k.Spec.UserEndpoint) }},
 			column[wire.KubernetesCluster]{"REASON", func(k wire.KubernetesCluster) any { return k.Status.Reason.Message }},
 		),
-		objects: func(c *client.Client, p []string) objects[wire.KubernetesCluster] {
+		objects: func(c *client.Client, p []string) objectClient[wire.KubernetesCluster] {
 			return c.KubernetesClusters(p[0])
 		},
 	}
@@ -136,7 +136,7 @@ func checkReport(result wire.ClusterCheck) (lines []string) {
 		lines = append(lines, "logical cloud "+cloud+" is being applied to the new cluster: its users need new kubeconfigs")
 	}
 	for _, problem := range result.Problems {
-		lines = append(lines, "problem"+because(problem))
+		lines = append(lines, "problem"+reasonSuffix(problem))
 	}
 	for _, note := range result.Notes {
 		lines = append(lines, "note: "+note)

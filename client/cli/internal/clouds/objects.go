@@ -16,22 +16,22 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// kind describes one kind of object in the /v2 API. The commands for that kind are built from it.
-type kind[T any] struct {
-	// one is the singular name of the kind, such as "logical cloud".
-	one string
+// objectKind describes one kind of object in the /v2 API. The commands for that kind are built from it.
+type objectKind[T any] struct {
+	// singular is the singular name of the kind, such as "logical cloud".
+	singular string
 	// parents names the kinds that contain the object, outermost first.
 	parents []string
 	// verb is the command that creates an object: "create" or "add".
 	verb string
-	// past is the text that reports a successful creation, such as "added".
-	past     string
-	columns  []column[T]
-	examples string
+	// createdText is the text that reports a successful creation, such as "added".
+	createdText string
+	columns     []column[T]
+	examples    string
 	// changeExample is the example of the command that changes an object, after "keysteward clouds".
 	changeExample string
 	metadata      func(*T) *wire.ObjectMetadata
-	objects       func(c *client.Client, parents []string) objects[T]
+	objects       func(c *client.Client, parents []string) objectClient[T]
 	// planned is true if changes to such objects reach the Kubernetes clusters only after "clouds update" is run.
 	planned bool
 	// filter adds flags to the list command, and returns the function that applies them. It may be nil.
@@ -40,8 +40,8 @@ type kind[T any] struct {
 	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
 
-// objects is the part of the API client that handles one kind of object. Some implementations also implement creator or updater.
-type objects[T any] interface {
+// objectClient is the part of the API client that handles one kind of object. Some implementations also implement creator or updater.
+type objectClient[T any] interface {
 	List(ctx context.Context) ([]T, error)
 	Get(ctx context.Context, name string) (T, error)
 	Delete(ctx context.Context, name string) error
@@ -61,32 +61,32 @@ type column[T any] struct {
 	value func(T) any
 }
 
-// fields are the flags for creating and changing an object.
-type fields[T any] interface {
+// objectFlags are the flags for creating and changing an object.
+type objectFlags[T any] interface {
 	addTo(cmd *cobra.Command)
 	// apply copies the values of the given flags into object. A new object starts out empty.
 	apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, object *T) error
 }
 
-// checker is implemented by those fields types that can validate their flags before any request is sent.
-type checker interface {
+// flagChecker is implemented by those fields types that can validate their flags before any request is sent.
+type flagChecker interface {
 	check(cmd *cobra.Command, fresh bool) error
 }
 
 // commands returns the commands to list, show, create, change and delete objects. The callback "with" must return a new
 // value on each call, because commands cannot share flags.
-func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
+func (k objectKind[T]) commands(a *kit.App, with func() objectFlags[T]) []*cobra.Command {
 	return []*cobra.Command{
 		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
 	}
 }
 
 // arguments returns a function that expects the names of an object's parents, and then its own.
-func (k kind[T]) arguments() cobra.PositionalArgs {
-	return namedArguments(append(slices.Clone(k.parents), k.one)...)
+func (k objectKind[T]) arguments() cobra.PositionalArgs {
+	return namedArguments(append(slices.Clone(k.parents), k.singular)...)
 }
 
-func (k kind[T]) use(verb string) string {
+func (k objectKind[T]) use(verb string) string {
 	words := []string{verb}
 	for _, parent := range k.parents {
 		words = append(words, placeholder(parent))
@@ -116,16 +116,16 @@ func withArticle(what string) string {
 
 func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
 
-func (k kind[T]) getCommand(a *kit.App) *cobra.Command {
+func (k objectKind[T]) getCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	return l.Command(a, k.use("get"), "Show "+withArticle(k.one), k.arguments(),
+	return l.Command(a, k.use("get"), "Show "+withArticle(k.singular), k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			parents, name := k.split(args)
+			parents, name := k.splitArguments(args)
 			object, err := k.objects(c, parents).Get(ctx, name)
 			if err != nil {
 				return err
 			}
-			shown, err := k.shown(ctx, c, l, parents, object)
+			shown, err := k.outputValue(ctx, c, l, parents, object)
 			if err != nil {
 				return err
 			}
@@ -133,31 +133,31 @@ func (k kind[T]) getCommand(a *kit.App) *cobra.Command {
 		})
 }
 
-func (k kind[T]) shown(ctx context.Context, c *client.Client, l *kit.Listing, parents []string, object T) (any, error) {
+func (k objectKind[T]) outputValue(ctx context.Context, c *client.Client, l *kit.Listing, parents []string, object T) (any, error) {
 	if k.document == nil || l.Form != kit.OutputYAML {
 		return object, nil
 	}
 	return k.document(ctx, c, parents, object)
 }
 
-func (k kind[T]) rows(g *kit.Grid, object T) {
+func (k objectKind[T]) rows(g *kit.Grid, object T) {
 	for _, c := range k.columns {
 		g.Row(strings.ToLower(c.title), c.value(object))
 	}
 }
 
-func (k kind[T]) split(args []string) (parents []string, name string) {
+func (k objectKind[T]) splitArguments(args []string) (parents []string, name string) {
 	return args[:len(k.parents)], args[len(k.parents)]
 }
 
-func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
+func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Command {
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
-	cmd := l.Command(a, k.use(k.verb), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(),
+	cmd := l.Command(a, k.use(k.verb), capitalized(k.verb)+" "+withArticle(k.singular), k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			var object T
-			parents, name := k.split(args)
+			parents, name := k.splitArguments(args)
 			k.metadata(&object).Name = name
 			description.apply(cmd, k.metadata(&object))
 			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
@@ -167,12 +167,12 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := l.PrintResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.one, strings.Join(args, "/"), past)); err != nil {
+			if err := l.PrintResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.singular, strings.Join(args, "/"), past)); err != nil {
 				return err
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
-	cmd.PreRunE = checked(with, true)
+	cmd.PreRunE = checkFlagsFunc(with, true)
 	cmd.Example = k.examples
 	change.addTo(cmd, k.plannedPart())
 	description.addTo(cmd)
@@ -183,13 +183,13 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 // plannedPart reports whether the user must run "clouds update" after creating or deleting an object of this kind. That is
 // true for parts of a logical cloud, such as quotas. It is false for the cloud itself: a cloud that was just created or
 // deleted is not deployed anywhere, so there is nothing to update.
-func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
+func (k objectKind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
 // create creates the object. It also succeeds if the object already exists with the same content.
-func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T, past string, err error) {
+func (k objectKind[T]) create(ctx context.Context, in objectClient[T], object T) (stored T, past string, err error) {
 	stored, refusal := in.(creator[T]).Create(ctx, object)
 	if !client.IsType(refusal, client.TypeExists) {
-		return stored, k.past, refusal
+		return stored, k.createdText, refusal
 	}
 	stored, err = in.Get(ctx, k.metadata(&object).Name)
 	if err != nil {
@@ -201,13 +201,13 @@ func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T,
 	return stored, "already exists, unchanged", nil
 }
 
-func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.Command {
+func (k objectKind[T]) updateCommand(a *kit.App, verb string, with objectFlags[T]) *cobra.Command {
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
-	cmd := l.Command(a, k.use(verb), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(),
+	cmd := l.Command(a, k.use(verb), "Change the fields of "+withArticle(k.singular)+" that flags name", k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			parents, name := k.split(args)
+			parents, name := k.splitArguments(args)
 			object, err := k.objects(c, parents).Get(ctx, name)
 			if err != nil {
 				return err
@@ -220,12 +220,12 @@ func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.C
 			if err != nil {
 				return err
 			}
-			if err := l.PrintResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.one, strings.Join(args, "/"))); err != nil {
+			if err := l.PrintResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.singular, strings.Join(args, "/"))); err != nil {
 				return err
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
-	cmd.PreRunE = checked(with, false)
+	cmd.PreRunE = checkFlagsFunc(with, false)
 	cmd.Example = "  keysteward clouds " + k.changeExample
 	description.addTo(cmd)
 	with.addTo(cmd)
@@ -233,27 +233,27 @@ func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.C
 	return cmd
 }
 
-func checked[T any](with fields[T], fresh bool) func(*cobra.Command, []string) error {
+func checkFlagsFunc[T any](with objectFlags[T], fresh bool) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		if c, ok := with.(checker); ok {
+		if c, ok := with.(flagChecker); ok {
 			return c.check(cmd, fresh)
 		}
 		return nil
 	}
 }
 
-func (k kind[T]) deleteCommand(a *kit.App) *cobra.Command {
+func (k objectKind[T]) deleteCommand(a *kit.App) *cobra.Command {
 	f := &kit.Connection{}
 	change := &cloudChange{}
 	cmd := &cobra.Command{
-		Use: k.use("delete"), Short: "Delete " + withArticle(k.one), Args: k.arguments(),
+		Use: k.use("delete"), Short: "Delete " + withArticle(k.singular), Args: k.arguments(),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			parents, name := k.split(args)
+			parents, name := k.splitArguments(args)
 			if err := k.objects(c, parents).Delete(ctx, name); err != nil {
 				return err
 			}
 			path := strings.Join(args, "/")
-			f.Done(cmd, kit.Fields{"deleted": path}, "%s %s deleted", k.one, path)
+			f.Done(cmd, kit.Fields{"deleted": path}, "%s %s deleted", k.singular, path)
 			return change.finish(ctx, cmd, a, c, args, f.Quiet)
 		}),
 	}
@@ -296,19 +296,19 @@ func namedArguments(names ...string) cobra.PositionalArgs {
 		if len(args) == len(names) {
 			return nil
 		}
-		return kit.Usagef("%s needs %s, got %s", kit.CommandPath(cmd), cmp.Or(enumerated(names), "no arguments"), cmp.Or(given(args), "none"))
+		return kit.Usagef("%s needs %s, got %s", kit.CommandPath(cmd), cmp.Or(enumerationText(names), "no arguments"), cmp.Or(quotedArguments(args), "none"))
 	}
 }
 
-func given(args []string) string {
+func quotedArguments(args []string) string {
 	if len(args) == 0 {
 		return ""
 	}
 	return kit.Quoted(args)
 }
 
-// enumerated returns a text such as "a project, a logical cloud and a cluster reference".
-func enumerated(names []string) string {
+// enumerationText returns a text such as "a project, a logical cloud and a cluster reference".
+func enumerationText(names []string) string {
 	for i, name := range names {
 		if i == 0 {
 			names = slices.Clone(names)
@@ -322,8 +322,8 @@ func enumerated(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// placed is an object with the names of its parents, outermost first.
-type placed[T any] struct {
+// objectWithParents is an object with the names of its parents, outermost first.
+type objectWithParents[T any] struct {
 	parents []string
 	object  T
 }
@@ -335,27 +335,27 @@ func optionalArguments(kinds ...string) cobra.PositionalArgs {
 			return kit.NoArguments(cmd, args)
 		}
 		if len(args) > len(kinds) {
-			return kit.Usagef("%s takes at most %s, got %s", kit.CommandPath(cmd), enumerated(kinds), kit.Quoted(args))
+			return kit.Usagef("%s takes at most %s, got %s", kit.CommandPath(cmd), enumerationText(kinds), kit.Quoted(args))
 		}
 		return nil
 	}
 }
 
-func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
+func (k objectKind[T]) listCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
 	hides := func(T) bool { return false }
 	use := strings.TrimSpace("list " + kit.OptionalWords(kit.Each(k.parents, placeholder)))
-	cmd := l.List(a, use, "List "+pluralOf(k.one), optionalArguments(k.parents...),
+	cmd := l.List(a, use, "List "+pluralOf(k.singular), optionalArguments(k.parents...),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			list, err := k.allBelow(ctx, c, args)
 			if err != nil {
 				return err
 			}
-			list = slices.DeleteFunc(list, func(p placed[T]) bool { return hides(p.object) })
+			list = slices.DeleteFunc(list, func(p objectWithParents[T]) bool { return hides(p.object) })
 			withParents := len(args) < len(k.parents)
 			shown := make([]any, len(list))
 			for i, p := range list {
-				shown[i], err = k.listed(ctx, c, l, p, withParents)
+				shown[i], err = k.listEntry(ctx, c, l, p, withParents)
 				if err != nil {
 					return err
 				}
@@ -368,7 +368,7 @@ func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
-func (k kind[T]) table(g *kit.Grid, list []placed[T], withParents bool) {
+func (k objectKind[T]) table(g *kit.Grid, list []objectWithParents[T], withParents bool) {
 	g.Header(kit.Each(k.columns, func(c column[T]) any { return c.title })...)
 	for _, p := range list {
 		cells := kit.Each(k.columns, func(c column[T]) any { return c.value(p.object) })
@@ -379,11 +379,11 @@ func (k kind[T]) table(g *kit.Grid, list []placed[T], withParents bool) {
 	}
 }
 
-// listed returns an object's JSON or YAML in a list. The API's objects do not name their parents, so withParents adds them.
-func (k kind[T]) listed(ctx context.Context, c *client.Client, l *kit.Listing, p placed[T], withParents bool) (any, error) {
+// listEntry returns an object's JSON or YAML in a list. The API's objects do not name their parents, so withParents adds them.
+func (k objectKind[T]) listEntry(ctx context.Context, c *client.Client, l *kit.Listing, p objectWithParents[T], withParents bool) (any, error) {
 	isDocument := k.document != nil && l.Form == kit.OutputYAML
 	if isDocument || !withParents {
-		return k.shown(ctx, c, l, p.parents, p.object)
+		return k.outputValue(ctx, c, l, p.parents, p.object)
 	}
 	text, err := json.Marshal(p.object)
 	if err != nil {
@@ -403,12 +403,12 @@ func (k kind[T]) listed(ctx context.Context, c *client.Client, l *kit.Listing, p
 	return all, nil
 }
 
-func (k kind[T]) pathOf(p placed[T]) []string {
+func (k objectKind[T]) pathOf(p objectWithParents[T]) []string {
 	return append(slices.Clone(p.parents), k.metadata(&p.object).Name)
 }
 
 // allBelow returns the objects whose outermost parents have the given names.
-func (k kind[T]) allBelow(ctx context.Context, c *client.Client, given []string) (all []placed[T], err error) {
+func (k objectKind[T]) allBelow(ctx context.Context, c *client.Client, given []string) (all []objectWithParents[T], err error) {
 	paths := [][]string{given}
 	searches := len(given) < len(k.parents)
 	if searches {
@@ -424,7 +424,7 @@ func (k kind[T]) allBelow(ctx context.Context, c *client.Client, given []string)
 			return nil, err
 		}
 		for _, object := range list {
-			all = append(all, placed[T]{parents, object})
+			all = append(all, objectWithParents[T]{parents, object})
 		}
 	}
 	return all, nil
@@ -432,20 +432,20 @@ func (k kind[T]) allBelow(ctx context.Context, c *client.Client, given []string)
 
 func parentPaths(ctx context.Context, c *client.Client, parentKind string, given []string) ([][]string, error) {
 	switch parentKind {
-	case ProjectKind().one:
+	case ProjectKind().singular:
 		return ProjectKind().pathsBelow(ctx, c, given)
-	case ProviderKind().one:
+	case ProviderKind().singular:
 		return ProviderKind().pathsBelow(ctx, c, given)
 	}
 	return CloudKind().pathsBelow(ctx, c, given)
 }
 
-func (k kind[T]) pathsBelow(ctx context.Context, c *client.Client, given []string) ([][]string, error) {
+func (k objectKind[T]) pathsBelow(ctx context.Context, c *client.Client, given []string) ([][]string, error) {
 	all, err := k.allBelow(ctx, c, given)
 	return kit.Each(all, k.pathOf), err
 }
 
-func ObjectCandidates[T any](newKind func() kind[T]) kit.Completer {
+func ObjectCandidates[T any](newKind func() objectKind[T]) kit.Completer {
 	return func(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
 		k := newKind()
 		list, err := k.objects(c, kit.Each(k.parents, func(parent string) string { return l.Names[placeholder(parent)] })).List(ctx)

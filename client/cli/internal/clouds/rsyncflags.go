@@ -74,7 +74,7 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 }
 
 // providerObjects wraps the API client for cluster providers, to keep the secrets of rsync connections out of error messages.
-// When an object already exists, [kind.create] normally prints how it differs from the new one. That output could include the
+// When an object already exists, [objectKind.create] normally prints how it differs from the new one. That output could include the
 // secrets, so the wrapper's Create returns a plain error instead of the "already exists" problem.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]

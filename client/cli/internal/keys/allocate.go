@@ -34,8 +34,8 @@ type allocateFlags struct {
 	pool                   string
 	remoteSigner, shrink   bool
 	signerURL              string
-	// lacked is the number of keys that were not free when the cluster began to pay for the request.
-	lacked int
+	// missingKeys is the number of keys that were not free when the cluster began to pay for the request.
+	missingKeys int
 }
 
 var kems = map[string]wire.RecipientKem{"mlkem768x25519": wire.KEMMLKEM768X25519, "x25519": wire.KEMX25519}
@@ -121,16 +121,16 @@ func LayoutNames() []string {
 	return names
 }
 
-// plan contains the settings for receiving keys and writing their keystores, parsed from the flags.
-type plan struct {
+// keystoreSettings contains the settings for receiving keys and writing their keystores, parsed from the flags.
+type keystoreSettings struct {
 	layout   keystore.Layout
 	kdf      keystore.KDF
 	kem      wire.RecipientKem
 	password keystore.Password
 }
 
-func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
-	var p plan
+func (f *allocateFlags) keystoreSettings(cmd *cobra.Command) (keystoreSettings, error) {
+	var p keystoreSettings
 	if err := f.checkPodAndLayout(cmd); err != nil {
 		return p, err
 	}
@@ -172,7 +172,7 @@ func (f *allocateFlags) keyDerivation(cmd *cobra.Command) (keystore.KDF, error) 
 
 // checkPodAndLayout checks the flags that every request needs.
 func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
-	f.fromToken(cmd)
+	f.identifyFromToken(cmd)
 	if err := kit.RequireFlags(cmd, "pod", "keys", "out", "layout"); err != nil {
 		return err
 	}
@@ -197,9 +197,9 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 	return nil
 }
 
-// fromToken takes the pod's identity from a projected service-account token, unless flags specify the pod. If the token is
+// identifyFromToken takes the pod's identity from a projected service-account token, unless flags specify the pod. If the token is
 // unusable, the error is reported later.
-func (f *allocateFlags) fromToken(cmd *cobra.Command) {
+func (f *allocateFlags) identifyFromToken(cmd *cobra.Command) {
 	if f.TokenFile == "" || cmd.Flags().Changed("pod") {
 		return
 	}
@@ -247,7 +247,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.shrink {
 		return kit.Usagef("--shrink needs --remote-signer: a pod could still sign with its keystores")
 	}
-	p, err := f.plan(cmd)
+	p, err := f.keystoreSettings(cmd)
 	if err != nil {
 		return err
 	}
@@ -263,18 +263,18 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer m.Close()
-	set, err := f.ask(cmd.Context(), c, has, p.kem, m)
+	set, err := f.requestKeys(cmd.Context(), c, has, p.kem, m)
 	if err != nil {
 		return err
 	}
 	defer set.Zero()
-	if err := f.protect(a, set.Allocation); err != nil {
+	if err := f.writeSlashingProtection(a, set.Allocation); err != nil {
 		return err
 	}
 	result, err := p.write(cmd.Context(), a, f.out, set, m)
 	if errors.Is(err, keystore.ErrOtherKeys) {
 		// The folder has keys that are not in the answer, so the pod lost them during the request.
-		return f.mustNotSign(err)
+		return f.explainLostKeys(err)
 	}
 	if err == nil && f.importsIntoPrysm() {
 		err = preparePrysmData(f.out)
@@ -299,9 +299,9 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// ask marks the output folder as owned by this pod, and then requests keys. If the servers refuse the request, ask undoes that
+// requestKeys marks the output folder as owned by this pod, and then requests keys. If the servers refuse the request, ask undoes that
 // change to the folder.
-func (f *allocateFlags) ask(
+func (f *allocateFlags) requestKeys(
 	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
@@ -319,12 +319,12 @@ func (f *allocateFlags) ask(
 		folder.Undo()
 	}
 	if errors.Is(err, client.ErrKeysLost) {
-		err = f.mustNotSign(err)
+		err = f.explainLostKeys(err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := folder.answered(set.Allocation.ClusterID, set.Allocation.Fence); err != nil {
+	if err := folder.recordAnswer(set.Allocation.ClusterID, set.Allocation.Fence); err != nil {
 		set.Zero()
 		return nil, err
 	}
@@ -343,8 +343,8 @@ func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOp
 	return o
 }
 
-// protect writes the low watermarks to the file of --slashing-protection. It must run before the first keystore is written.
-func (f *allocateFlags) protect(a *kit.App, held wire.Allocation) error {
+// writeSlashingProtection writes the low watermarks to the file of --slashing-protection. It must run before the first keystore is written.
+func (f *allocateFlags) writeSlashingProtection(a *kit.App, held wire.Allocation) error {
 	if f.slashingProtection == "" {
 		return nil
 	}
@@ -371,7 +371,7 @@ func (f *allocateFlags) importsIntoPrysm() bool {
 }
 
 // write writes the keystores to a folder.
-func (p plan) write(ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter) (keystore.Result, error) {
+func (p keystoreSettings) write(ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter) (keystore.Result, error) {
 	keys := make([]keystore.Key, len(set.Keys))
 	for i, key := range set.Keys {
 		keys[i] = keystore.Key{Secret: key.Secret, Path: key.Path}
@@ -404,9 +404,9 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 	return changed, err
 }
 
-// mustNotSign adds instructions to an error about keys that the pod has lost. Choosing another folder is not enough,
+// explainLostKeys adds instructions to an error about keys that the pod has lost. Choosing another folder is not enough,
 // because the validator that uses this folder would continue to sign with the lost keys.
-func (f *allocateFlags) mustNotSign(err error) error {
+func (f *allocateFlags) explainLostKeys(err error) error {
 	return fmt.Errorf("%w: another pod may hold the keys in %s, so they must NOT sign any more: "+
 		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
 }

@@ -41,7 +41,7 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer m.Close()
-	held, err := f.askRemote(cmd.Context(), c, m)
+	held, err := f.requestRemoteKeys(cmd.Context(), c, m)
 	if err != nil {
 		return err
 	}
@@ -96,9 +96,9 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	return nil
 }
 
-// askRemote marks the output folder as owned by this pod, and then requests keys for the remote signer. If the servers refuse
-// the request, askRemote undoes that change to the folder.
-func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
+// requestRemoteKeys marks the output folder as owned by this pod, and then requests keys for the remote signer. If the servers refuse
+// the request, requestRemoteKeys undoes that change to the folder.
+func (f *allocateFlags) requestRemoteKeys(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {
 		return nil, err
@@ -112,5 +112,5 @@ func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.
 	if err != nil {
 		return nil, err
 	}
-	return held, folder.answered(held.ClusterID, held.Fence)
+	return held, folder.recordAnswer(held.ClusterID, held.Fence)
 }

@@ -34,20 +34,20 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 // noteDeposits also counts a request whose keys are only being generated, because the next answer can already be the last.
 func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
 	if p.Depositing > 0 || p.Reason.Code == "generating" {
-		f.lacked = max(f.lacked, p.Depositing+p.Missing)
+		f.missingKeys = max(f.missingKeys, p.Depositing+p.Missing)
 	}
 }
 
 func (f *allocateFlags) reportDeposits(m *kit.Meter) {
-	if f.lacked > 0 {
+	if f.missingKeys > 0 {
 		m.Say(fmt.Sprintf("the cluster lacked %s, so it paid deposits: see keysteward deposits list --pod %s/%s",
-			format.Plural(f.lacked, "free key"), f.namespace, f.pod))
+			format.Plural(f.missingKeys, "free key"), f.namespace, f.pod))
 	}
 }
 
 // reportKeptSettings tells the user if the existing keystores use a different key derivation function or password than the
 // flags ask for.
-func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID string, m *kit.Meter) {
+func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSettings, podUID string, m *kit.Meter) {
 	if !cmd.Flags().Changed("kdf") {
 		p.kdf = ""
 	}
@@ -131,8 +131,8 @@ func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.R
 	fmt.Fprintln(w)
 }
 
-// allocated is the JSON output of allocate.
-type allocated struct {
+// allocateOutput is the JSON output of allocate.
+type allocateOutput struct {
 	wire.Allocation
 	Out              string `json:"out"`
 	Layout           string `json:"layout"`
@@ -141,9 +141,9 @@ type allocated struct {
 	KeystoresRemoved int    `json:"keystoresRemoved"`
 }
 
-func (f *allocateFlags) result(a wire.Allocation, files keystore.Result) allocated {
+func (f *allocateFlags) result(a wire.Allocation, files keystore.Result) allocateOutput {
 	a.Secrets = wire.Sealed{}
-	return allocated{
+	return allocateOutput{
 		Allocation: a, Out: f.out, Layout: f.layout, KeystoresWritten: files.Written, KeystoresKept: files.Kept, KeystoresRemoved: files.Revoked,
 	}
 }

@@ -88,7 +88,7 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 			signer = "remote"
 		}
 		for _, key := range a.Keys {
-			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), number(a.Fence), key, signer, kit.PoolName(a.Pool))
+			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), blankIfZero(a.Fence), key, signer, kit.PoolName(a.Pool))
 			keys[key] = true
 		}
 	}

@@ -97,7 +97,7 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	var failures []error
 	for _, row := range rows {
 		switch row.Result {
-		case resultWould:
+		case resultWouldImport:
 			keys = append(keys, row.Pubkey)
 		case ResultRefused:
 			failures = append(failures, fmt.Errorf("%s: %s", row.File, row.Reason))

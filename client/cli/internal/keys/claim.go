@@ -60,12 +60,12 @@ type Claimed struct {
 	Fence int64
 
 	dir string
-	// made lists the folders that this run created, outermost first.
-	made []string
-	// before is the claim that this run found, or nil if there was none.
-	before *claim
-	// now is the claim that this run wrote, or nil if it wrote none.
-	now *claim
+	// createdFolders lists the folders that this run created, outermost first.
+	createdFolders []string
+	// found is the claim that this run found, or nil if there was none.
+	found *claim
+	// written is the claim that this run wrote, or nil if it wrote none.
+	written *claim
 }
 
 // ClaimFolder records in dir that the folder belongs to a pod. It fails if the folder belongs to another pod.
@@ -78,13 +78,13 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create folder: %w", err)
 	}
-	c := &Claimed{dir: dir, made: made}
+	c := &Claimed{dir: dir, createdFolders: made}
 	wanted := claim{podUID: given, pod: path.Join(namespace, pod)}
 	kept, err := readClaim(dir)
 	if err != nil {
 		return nil, err
 	}
-	c.before = kept
+	c.found = kept
 	if kept == nil {
 		if wanted.podUID == "" {
 			wanted.podUID = uuid.NewString()
@@ -94,7 +94,7 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 			return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 		}
 		if *kept == wanted {
-			c.now = &wanted
+			c.written = &wanted
 		}
 	}
 	if kept.pod != wanted.pod {
@@ -123,13 +123,13 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	if err := wanted.replace(dir); err != nil {
 		return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 	}
-	c.now = &wanted
+	c.written = &wanted
 	c.PodUID = given
 	return c, nil
 }
 
-// answered stores the cluster ID and the fencing token from a server's answer in the claim.
-func (c *Claimed) answered(cluster string, fence int64) error {
+// recordAnswer stores the cluster ID and the fencing token from a server's answer in the claim.
+func (c *Claimed) recordAnswer(cluster string, fence int64) error {
 	kept, err := readClaim(c.dir)
 	if err != nil || kept == nil || kept.podUID != c.PodUID || (kept.cluster == cluster && kept.fence >= fence) {
 		// If err is nil, there is nothing to store: the claim is up to date, or another run has replaced or removed it.
@@ -146,19 +146,19 @@ func (c *Claimed) answered(cluster string, fence int64) error {
 // Undo removes the claim that this run wrote, and the folders that it created. Call it only if the request had no effect.
 // It ignores errors, because a remaining claim does no harm.
 func (c *Claimed) Undo() {
-	if c.now != nil {
+	if c.written != nil {
 		stored, err := readClaim(c.dir)
 		switch {
-		case err != nil || stored == nil || *stored != *c.now:
+		case err != nil || stored == nil || *stored != *c.written:
 			// The claim is unreadable, or another run has changed it, so it is left alone.
-		case c.before != nil:
-			_ = c.before.replace(c.dir)
+		case c.found != nil:
+			_ = c.found.replace(c.dir)
 		default:
 			_ = os.Remove(filepath.Join(c.dir, keystore.PodUIDFile))
 			_ = os.Remove(filepath.Join(c.dir, ClaimFile))
 		}
 	}
-	for _, folder := range slices.Backward(c.made) {
+	for _, folder := range slices.Backward(c.createdFolders) {
 		// Remove fails for a folder that is not empty, which is intended.
 		_ = os.Remove(folder)
 	}

@@ -67,7 +67,7 @@ try again after a transaction has failed, give a new --id.
 	return takeKeys(a, cmd, severalKeys)
 }
 
-func compounding(pubkey string) wire.StakeOperation {
+func compoundingOperation(pubkey string) wire.StakeOperation {
 	return wire.StakeOperation{Kind: wire.StakeOperationKindConsolidation, Pubkey: pubkey, Target: pubkey}
 }
 
@@ -84,7 +84,7 @@ func (f *compoundFlags) runCompound(cmd *cobra.Command, a *kit.App, keys []strin
 	}
 	defer c.Close()
 	if len(keys) == 1 && f.pool == "" && !f.dryRun {
-		return f.run(cmd, c, compounding(keys[0]))
+		return f.run(cmd, c, compoundingOperation(keys[0]))
 	}
 	r := &compoundRun{compoundFlags: f, cmd: cmd, client: c, meter: a.Meter(cmd.ErrOrStderr(), f.Quiet)}
 	defer r.meter.Close()
@@ -135,11 +135,11 @@ func (r *compoundRun) convert(keys []string) error {
 	}
 	r.meter.Close()
 	r.meter.Say(r.summary())
-	return r.leftOver()
+	return r.checkAllConverted()
 }
 
 func (r *compoundRun) confirm() error {
-	count := len(r.with(outcomeSend))
+	count := len(r.withOutcome(outcomeSend))
 	if r.yes || count == 0 {
 		return nil
 	}
@@ -162,15 +162,15 @@ func (r *compoundRun) showPlan() error {
 	return nil
 }
 
-// leftOver returns an error if a validator will not become compounding through this run, so that no script assumes that it does.
-func (r *compoundRun) leftOver() error {
+// checkAllConverted returns an error if a validator will not become compounding through this run, so that no script assumes that it does.
+func (r *compoundRun) checkAllConverted() error {
 	const maxNamed = 10
 	var left []error
-	if printed := r.with(outcomePrint); len(printed) > 0 && !r.print {
+	if printed := r.withOutcome(outcomePrint); len(printed) > 0 && !r.print {
 		left = append(left, fmt.Errorf("nothing was sent for %s, because the funding account is not the withdrawal address: "+
 			"send each printed transaction from its address \"from\"", format.Plural(len(printed), "validator")))
 	}
-	refused := r.with(outcomeRefused)
+	refused := r.withOutcome(outcomeRefused)
 	for _, c := range refused[:min(len(refused), maxNamed)] {
 		left = append(left, fmt.Errorf("key %s: %s", c.Pubkey, c.Detail))
 	}
@@ -223,14 +223,14 @@ func (c *conversion) refuse(format string, args ...any) {
 	c.Detail = fmt.Sprintf(format, args...)
 }
 
-func (r *compoundRun) with(o outcome) []*conversion {
+func (r *compoundRun) withOutcome(o outcome) []*conversion {
 	return slices.DeleteFunc(slices.Clone(r.plan), func(c *conversion) bool { return c.Outcome != o })
 }
 
 func (r *compoundRun) summary() string {
 	var parts []string
 	for _, o := range outcomeTexts {
-		if n := len(r.with(o.outcome)); n > 0 {
+		if n := len(r.withOutcome(o.outcome)); n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", n, o.text))
 		}
 	}
@@ -247,7 +247,7 @@ func (r *compoundRun) makePlan(ctx context.Context, named []string) error {
 		if err != nil {
 			return err
 		}
-		if s.Operation == compounding(s.Operation.Pubkey) && !wasNeverSigned(s) {
+		if s.Operation == compoundingOperation(s.Operation.Pubkey) && !wasNeverSigned(s) {
 			earlier[s.Operation.Pubkey] = append(earlier[s.Operation.Pubkey], s)
 		}
 	}
@@ -306,12 +306,12 @@ func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wi
 // repeats only those that have failed.
 func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire.StakeChange) error {
 	if i := slices.IndexFunc(earlier, maySucceed); i >= 0 {
-		c.note(earlier[i])
+		c.updateOutcome(earlier[i])
 		return nil
 	}
-	id := strings.TrimSuffix(defaultChangeID(compounding(c.Pubkey))+"-"+r.id, "-")
+	id := strings.TrimSuffix(defaultChangeID(compoundingOperation(c.Pubkey))+"-"+r.id, "-")
 	if i := slices.IndexFunc(earlier, func(s wire.StakeChange) bool { return s.ID == id }); i >= 0 && !r.print {
-		c.note(earlier[i])
+		c.updateOutcome(earlier[i])
 		return nil
 	}
 	var err error
@@ -335,8 +335,8 @@ func maySucceed(s wire.StakeChange) bool {
 	return s.State != wire.StakeChangeStateFailed && s.State != wire.StakeChangeStateUnknown
 }
 
-// note takes the outcome from the validator's stake change.
-func (c *conversion) note(s wire.StakeChange) {
+// updateOutcome takes the outcome from the validator's stake change.
+func (c *conversion) updateOutcome(s wire.StakeChange) {
 	c.change = s
 	c.ID = s.ID
 	c.Outcome = outcomeSent
@@ -375,11 +375,11 @@ const (
 // sendAll returns when every request is signed, or with --wait when every outcome is known.
 func (r *compoundRun) sendAll(ctx context.Context) error {
 	isSigned := func(s wire.StakeChange) bool { return s.State != wire.StakeChangeStatePlanned }
-	earlier := r.with(outcomeSent)
+	earlier := r.withOutcome(outcomeSent)
 	if err := r.awaitEach(ctx, earlier, isSigned, ""); err != nil {
 		return err
 	}
-	toSend := r.with(outcomeSend)
+	toSend := r.withOutcome(outcomeSend)
 	done := len(earlier)
 	for group := range slices.Chunk(toSend, compoundGroup) {
 		r.meter.Show("requests sent", done, len(earlier)+len(toSend))
@@ -395,7 +395,7 @@ func (r *compoundRun) sendAll(ctx context.Context) error {
 	if !r.wait {
 		return nil
 	}
-	return r.awaitEach(ctx, r.with(outcomeSent), isSettled, "requests finalized")
+	return r.awaitEach(ctx, r.withOutcome(outcomeSent), isSettled, "requests finalized")
 }
 
 func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error {
@@ -408,7 +408,7 @@ func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error 
 		}
 		var change wire.StakeChange
 		if err == nil {
-			change, err = r.client.ChangeStake(ctx, c.ID, compounding(c.Pubkey))
+			change, err = r.client.ChangeStake(ctx, c.ID, compoundingOperation(c.Pubkey))
 		}
 		switch reason, refused := refusalOf(err); {
 		case refused:
@@ -416,7 +416,7 @@ func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error 
 		case err != nil:
 			return err
 		default:
-			c.note(change)
+			c.updateOutcome(change)
 		}
 	}
 	return nil
@@ -434,7 +434,7 @@ func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnou
 			if err != nil {
 				return fmt.Errorf("%w: %s continues: %w", client.ErrOutcomeUnknown, c.ID, err)
 			}
-			c.note(change)
+			c.updateOutcome(change)
 		}
 		if wasNeverSigned(c.change) {
 			c.refuse("%s", c.change.Reason)
@@ -450,7 +450,7 @@ func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnou
 // preview checks a validator. It waits while the servers refuse the contract's fee, except in a dry run.
 func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePreview, error) {
 	for {
-		p, err := r.client.PreviewStakeChange(ctx, compounding(pubkey))
+		p, err := r.client.PreviewStakeChange(ctx, compoundingOperation(pubkey))
 		if !isFeeTooHigh(err) || r.dryRun {
 			return p, err
 		}
@@ -500,7 +500,7 @@ func (r *compoundRun) pauseForFee(ctx context.Context) error {
 
 // printCalls prints the transactions for wallets, and warns if they would raise the fee above what they offer.
 func (r *compoundRun) printCalls() error {
-	calls := r.with(outcomePrint)
+	calls := r.withOutcome(outcomePrint)
 	for _, c := range calls {
 		if err := kit.PrintJSONLine(r.cmd, c.preview.Transaction); err != nil {
 			return err

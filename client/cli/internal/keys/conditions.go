@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// advice is the result of warnOfConditions.
-type advice struct {
+// conditionCheck is the result of warnOfConditions.
+type conditionCheck struct {
 	// checked is false if the servers could not check all keys.
 	checked bool
 	warned  bool
@@ -25,13 +25,13 @@ type advice struct {
 
 // warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the operation itself. It fails only
 // if the operation would fail too: after an interruption, or if no server takes the request. The operation has its own --timeout.
-func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (advice, error) {
+func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (conditionCheck, error) {
 	return warnOfBatches(ctx, cmd, c, check, slices.Chunk(check.Pubkeys, client.MaxCheckedKeys), force)
 }
 
 func warnOfBatches(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, batches iter.Seq[[]string], force bool,
-) (a advice, _ error) {
+) (a conditionCheck, _ error) {
 	for batch := range batches {
 		findings, err := c.CheckKeys(ctx, wire.KeyCheck{Operation: check.Operation, Pool: check.Pool, Pubkeys: batch})
 		if err != nil {
@@ -84,7 +84,7 @@ func warnOfValidators(cmd *cobra.Command, ofEach [][]string) {
 func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pool: r.flags.pool}
 	for _, row := range r.rows {
-		if row.Result == string(wire.ImportResultImported) || row.Result == resultWould {
+		if row.Result == string(wire.ImportResultImported) || row.Result == resultWouldImport {
 			check.Pubkeys = append(check.Pubkeys, row.Pubkey)
 		}
 	}

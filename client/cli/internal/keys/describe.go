@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// asideTimeout limits each request without which a command can still answer.
-	asideTimeout = 5 * time.Second
+	// optionalTimeout limits each request without which a command can still answer.
+	optionalTimeout = 5 * time.Second
 	// describedRows and describedEvents limit the grid and the events of a description.
 	describedRows   = 12
 	describedEvents = 10
 )
 
-// askAside starts a request whose failure does not fail the command. The result waits for its answer,
+// fetchOptional starts a request whose failure does not fail the command. The result waits for its answer,
 // and can be called repeatedly.
-func askAside[T any](ctx context.Context, ask func(context.Context) (T, error)) func() (T, error) {
+func fetchOptional[T any](ctx context.Context, ask func(context.Context) (T, error)) func() (T, error) {
 	var answer T
 	var err error
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 		defer cancel()
 		answer, err = ask(ctx)
 	}()
@@ -42,7 +42,7 @@ func askAside[T any](ctx context.Context, ask func(context.Context) (T, error)) 
 	}
 }
 
-// whyUnknown explains an error of [askAside].
+// whyUnknown explains an error of [fetchOptional].
 func whyUnknown(err error) string {
 	switch {
 	case kit.IsUnknownRoute(err):
@@ -53,17 +53,17 @@ func whyUnknown(err error) string {
 	return err.Error()
 }
 
-func askHealth(ctx context.Context, c *client.Client, f client.HealthFilter) func() ([]wire.ObjectHealth, error) {
-	return askAside(ctx, func(ctx context.Context) ([]wire.ObjectHealth, error) { return c.Health(ctx, f) })
+func fetchHealth(ctx context.Context, c *client.Client, f client.HealthFilter) func() ([]wire.ObjectHealth, error) {
+	return fetchOptional(ctx, func(ctx context.Context) ([]wire.ObjectHealth, error) { return c.Health(ctx, f) })
 }
 
-func askEvents(ctx context.Context, c *client.Client, f client.EventFilter) func() ([]wire.Event, error) {
+func fetchEvents(ctx context.Context, c *client.Client, f client.EventFilter) func() ([]wire.Event, error) {
 	f.Limit = describedEvents
-	return askAside(ctx, func(ctx context.Context) ([]wire.Event, error) { return c.RecentEvents(ctx, f) })
+	return fetchOptional(ctx, func(ctx context.Context) ([]wire.Event, error) { return c.RecentEvents(ctx, f) })
 }
 
-// description is a command that shows one pool or key.
-type description struct {
+// describeCommand is a command that shows one pool or key.
+type describeCommand struct {
 	kit.Listing
 
 	app *kit.App
@@ -76,19 +76,19 @@ func describes(cmd *cobra.Command) bool {
 	return width > 0 || cmd.CalledAs() == "describe" || cmd.Parent().Name() == "describe"
 }
 
-// glance is the health and the grid of a pool, pod or key, as the server reports them.
-type glance struct {
+// healthSummary is the health and the grid of a pool, pod or key, as the server reports them.
+type healthSummary struct {
 	health func() ([]wire.ObjectHealth, error)
 	grid   func() (wire.EpochGrid, error)
 }
 
-func askGlance(ctx context.Context, c *client.Client, f client.HealthFilter) glance {
+func fetchHealthSummary(ctx context.Context, c *client.Client, f client.HealthFilter) healthSummary {
 	grid := func(ctx context.Context) (wire.EpochGrid, error) { return c.EpochGrid(ctx, f, describedRows) }
-	return glance{health: askHealth(ctx, c, f), grid: askAside(ctx, grid)}
+	return healthSummary{health: fetchHealth(ctx, c, f), grid: fetchOptional(ctx, grid)}
 }
 
 // print first ends the table before it, so that a slow answer does not delay that table.
-func (s glance) print(g *kit.Grid, canvas kit.Canvas, kind wire.ObjectKind) {
+func (s healthSummary) print(g *kit.Grid, canvas kit.Canvas, kind wire.ObjectKind) {
 	g.Note("")
 	objects, healthErr := s.health()
 	i := slices.IndexFunc(objects, func(o wire.ObjectHealth) bool { return o.Kind == kind })
@@ -132,7 +132,7 @@ func healthRows(g *kit.Grid, o wire.ObjectHealth) {
 	}
 }
 
-// printLatestEvents prints the answer of [askEvents].
+// printLatestEvents prints the answer of [fetchEvents].
 func printLatestEvents(g *kit.Grid, answer func() ([]wire.Event, error)) {
 	events, err := answer()
 	switch {

@@ -48,9 +48,9 @@ func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	return r.client.PreviewExit(ctx, key)
 }
 
-// listed looks up the validators of the keys that the user named. With --print or --out, a key without a validator is skipped.
+// lookUpNamed looks up the validators of the keys that the user named. With --print or --out, a key without a validator is skipped.
 // If the exits are to be submitted, such a key is an error.
-func (r *exitRun) listed(keys []string) (validators []wire.ExitPreview, _ error) {
+func (r *exitRun) lookUpNamed(keys []string) (validators []wire.ExitPreview, _ error) {
 	if r.pool != "" {
 		all, err := r.poolKeys()
 		if err != nil {
@@ -104,8 +104,8 @@ func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
 func staysWhenPoolExits(k wire.Key) bool {
 	unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
 	noValidator := unpaid && k.ValidatorIndex == nil
-	othersRunIt := k.RetiredReason == "exported" || mayBeAnotherTeams(k)
-	return isExiting(k.ValidatorStatus) || noValidator || othersRunIt
+	runsElsewhere := k.RetiredReason == "exported" || mayBeAnotherTeams(k)
+	return isExiting(k.ValidatorStatus) || noValidator || runsElsewhere
 }
 
 // mayBeAnotherTeams reports whether a key is adopted and retired. Teams that share a mnemonic retire
@@ -138,8 +138,8 @@ func (r *exitRun) warnOfRetired(keys []wire.Key) {
 	}
 }
 
-// ofPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
-func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
+// lookUpPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
+func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 	keys, err := r.poolKeys()
 	if err != nil {
 		return nil, err

@@ -153,9 +153,9 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	defer r.client.Close()
 	var validators []wire.ExitPreview
 	if len(keys) > 0 {
-		validators, err = r.listed(keys)
+		validators, err = r.lookUpNamed(keys)
 	} else {
-		validators, err = r.ofPool()
+		validators, err = r.lookUpPool()
 	}
 	if err == nil {
 		err = r.exitAll(validators)
@@ -190,7 +190,7 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	if len(all) == 0 && len(r.skipped) == 0 {
 		return fmt.Errorf("pool %s has no validator that can exit: nothing was signed", r.pool)
 	}
-	wanted, err := r.withoutFile(all)
+	wanted, err := r.withoutExitFile(all)
 	if err == nil && len(wanted) > 0 {
 		err = r.confirm(wanted)
 	}
@@ -209,7 +209,7 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	}
 	done := len(report.Keys)
 	if err != nil {
-		return fmt.Errorf("%d of %s %s: %w", done, format.Plural(len(wanted), "exit"), r.participle(), err)
+		return fmt.Errorf("%d of %s %s: %w", done, format.Plural(len(wanted), "exit"), r.doneText(), err)
 	}
 	if r.out != "" && !r.Quiet {
 		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(done, "signed exit"), r.out, report.Kept)
@@ -217,7 +217,7 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	return nil
 }
 
-func (r *exitRun) participle() string {
+func (r *exitRun) doneText() string {
 	if r.signsOnly() {
 		return "signed and written"
 	}
@@ -251,8 +251,8 @@ func (r *exitRun) signAll(wanted []wire.ExitPreview, report *exitReport) error {
 	return nil
 }
 
-// withoutFile creates the folder of --out, and returns the validators that have no file in it yet.
-func (r *exitRun) withoutFile(all []wire.ExitPreview) (wanted []wire.ExitPreview, _ error) {
+// withoutExitFile creates the folder of --out, and returns the validators that have no file in it yet.
+func (r *exitRun) withoutExitFile(all []wire.ExitPreview) (wanted []wire.ExitPreview, _ error) {
 	if r.out == "" {
 		return all, nil
 	}
@@ -314,7 +314,7 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	g.Header("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
 	locked := 0
 	for _, v := range validators {
-		g.Row(v.Pubkey, v.ValidatorIndex, v.Status, gweiAsETH(v.BalanceGwei)+" ETH", day(v.WithdrawableAt), v.Obstacle)
+		g.Row(v.Pubkey, v.ValidatorIndex, v.Status, gweiAsETH(v.BalanceGwei)+" ETH", dayText(v.WithdrawableAt), v.Obstacle)
 		if v.Obstacle != "" {
 			obstacles++
 		}
@@ -337,18 +337,18 @@ func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 		return
 	}
 	fmt.Fprintf(w, "Keep the validators running until their keys are retired: at least until %s, and until %s if a sync committee "+
-		"needs them. Both are later if the exits have to wait.\n", minute(last.ExitsAt), minute(last.SyncDutyEndsAt))
+		"needs them. Both are later if the exits have to wait.\n", minuteText(last.ExitsAt), minuteText(last.SyncDutyEndsAt))
 }
 
-func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
+func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
 
-// day formats t, the earliest time of a withdrawal. The text says "or later", because exits of other validators can delay the
+// dayText formats t, the earliest time of a withdrawal. The text says "or later", because exits of other validators can delay the
 // withdrawal.
-func day(t time.Time) string {
+func dayText(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return "from " + minute(t) + ", or later"
+	return "from " + minuteText(t) + ", or later"
 }
 
 // SignedExit is a SignedVoluntaryExit of the Beacon API.

@@ -117,7 +117,7 @@ func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *
 	if err := f.write(cmd, content); err != nil {
 		return err
 	}
-	f.say(cmd, len(file.keys), fmt.Sprintf("to be paid: %s of pool %s, with withdrawal address %s",
+	f.printSummary(cmd, len(file.keys), fmt.Sprintf("to be paid: %s of pool %s, with withdrawal address %s",
 		format.Plural(len(file.keys), "offered key"), f.pool, pool.Spec.WithdrawalAddress))
 	return nil
 }
@@ -148,8 +148,8 @@ func warnOfLeftOut(cmd *cobra.Command, keys []wire.LeftOutOffer) {
 	}
 }
 
-// say prints what kind of deposit data was written, and where.
-func (f *exportFlags) say(cmd *cobra.Command, keys int, kind string) {
+// printSummary prints what kind of deposit data was written, and where.
+func (f *exportFlags) printSummary(cmd *cobra.Command, keys int, kind string) {
 	if f.out != "" {
 		kind += "; written to " + f.describe(keys)
 	}
@@ -198,7 +198,7 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 	if err := f.write(cmd, file.Bytes()); err != nil {
 		return err
 	}
-	f.say(cmd, len(deposits), "already paid: "+format.Plural(len(deposits), "deposit")+" of the cluster; do not pay them again")
+	f.printSummary(cmd, len(deposits), "already paid: "+format.Plural(len(deposits), "deposit")+" of the cluster; do not pay them again")
 	return nil
 }
 

@@ -23,7 +23,7 @@ type exportKeysFlags struct {
 
 	out, layout, kdf, passwordFile string
 	yes, force, again              bool
-	advised                        advice
+	conditions                     conditionCheck
 }
 
 const exportKeysHelp = `Move keys out of the cluster: retire them here, and write their keystores (EIP-2335),
@@ -75,7 +75,7 @@ func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	if err != nil {
 		return err
 	}
-	p, err := f.plan(cmd, keys)
+	p, err := f.keystoreSettings(cmd, keys)
 	if err != nil {
 		return err
 	}
@@ -91,8 +91,8 @@ func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	return f.export(cmd, a, c, p, keys)
 }
 
-// plan checks flags and folder before any key is retired.
-func (f *exportKeysFlags) plan(cmd *cobra.Command, keys []validator.PublicKey) (p plan, err error) {
+// keystoreSettings checks flags and folder before any key is retired.
+func (f *exportKeysFlags) keystoreSettings(cmd *cobra.Command, keys []validator.PublicKey) (p keystoreSettings, err error) {
 	if err := kit.RequireFlags(cmd, "out", "layout"); err != nil {
 		return p, err
 	}
@@ -139,7 +139,7 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 	if err := f.warn(cmd, c, keys); err != nil {
 		return err
 	}
-	if !f.advised.checked {
+	if !f.conditions.checked {
 		warnOfPauses(cmd, pauses)
 	}
 	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
@@ -148,7 +148,7 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 
 func (f *exportKeysFlags) warn(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) (err error) {
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationExport, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
-	f.advised, err = warnOfConditions(cmd.Context(), cmd, c, check, f.force)
+	f.conditions, err = warnOfConditions(cmd.Context(), cmd, c, check, f.force)
 	return err
 }
 
@@ -159,7 +159,7 @@ func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
 	}
 }
 
-func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p plan, keys []validator.PublicKey) error {
+func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p keystoreSettings, keys []validator.PublicKey) error {
 	folder, err := ClaimFolder(f.out, "", exportOwner, "")
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	}
 	defer set.Zero()
 	// A pause can have begun while the command waited for the confirmation.
-	if !f.advised.checked || !f.yes {
+	if !f.conditions.checked || !f.yes {
 		warnOfPauses(cmd, set.Pauses)
 	}
 	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
@@ -206,7 +206,7 @@ func encodedHistory(ctx context.Context, c *client.Client, keys []validator.Publ
 	return file.Encode()
 }
 
-func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p plan, set *client.KeySet, history []byte) error {
+func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p keystoreSettings, set *client.KeySet, history []byte) error {
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	_, err := p.write(cmd.Context(), a, f.out, set, m)
 	m.Close()

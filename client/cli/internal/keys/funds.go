@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// funds prints the balance and needs of the funding account.
-func funds(g *kit.Grid, f wire.Funds) {
+// printFunds prints the balance and needs of the funding account.
+func printFunds(g *kit.Grid, f wire.Funds) {
 	if f.Account == "" {
 		return
 	}
@@ -21,8 +21,8 @@ func funds(g *kit.Grid, f wire.Funds) {
 	}
 }
 
-// pace prints the limits on new deposits.
-func pace(g *kit.Grid, p wire.Pace) {
+// printDepositLimits prints the limits on new deposits.
+func printDepositLimits(g *kit.Grid, p wire.Pace) {
 	if p.Off {
 		g.Note("deposits are disabled: requests get free keys only")
 	}
@@ -31,7 +31,7 @@ func pace(g *kit.Grid, p wire.Pace) {
 	}
 }
 
-func spares(g *kit.Grid, s wire.Spares) {
+func printSpareKeys(g *kit.Grid, s wire.Spares) {
 	if s.Wanted > 0 {
 		g.Note("spare keys: %d wanted, %d free, %d pending, %d planned", s.Wanted, s.Free, s.OnTheirWay, s.Planned)
 	}

@@ -120,9 +120,9 @@ func (f *generateFlags) checkOut() error {
 	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
 
-// claim stores a new batch in the batch file. If an interrupted run has left a batch file behind, claim returns the batch
+// storeBatch stores a new batch in the batch file. If an interrupted run has left a batch file behind, claim returns the batch
 // from that file instead.
-func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
+func (f *generateFlags) storeBatch(wanted batch) (_ batch, fresh bool, _ error) {
 	name := f.batchFile()
 	text, err := textfile.ReadDocument(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -203,7 +203,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 
 // offer gets the deposit data for the batch from the servers, verifies it, and returns it.
 func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter) ([]byte, error) {
-	b, fresh, err := f.claim(wanted)
+	b, fresh, err := f.storeBatch(wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 		m.Say("continuing the batch in " + f.batchFile())
 	}
 	file := offeredFile{
-		check:    f.termsCheck(pool.Spec, b.AmountGwei),
+		check:    f.depositSettingsCheck(pool.Spec, b.AmountGwei),
 		progress: func(done int) { m.Show("keys generated", done, int(f.count)) },
 	}
 	content, err := file.build(c.Pool(f.pool).Offer(ctx, b.OfferRequest))
@@ -229,9 +229,9 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	return content, err
 }
 
-// termsCheck returns a function that checks that a deposit has the pool's withdrawal credentials and the expected amount.
+// depositSettingsCheck returns a function that checks that a deposit has the pool's withdrawal credentials and the expected amount.
 // Wrong credentials would give the stake to another party.
-func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
+func (f *generateFlags) depositSettingsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
 	credentials, invalid := credentialsOfPool(spec)
 	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative
 	return func(d validator.DepositData) error {

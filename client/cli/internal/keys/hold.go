@@ -126,8 +126,8 @@ func (f *holdFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// renewFor is the timeout of one attempt to renew the lease.
-const renewFor = 10 * time.Second
+// renewTimeout is the timeout of one attempt to renew the lease.
+const renewTimeout = 10 * time.Second
 
 func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lease.Keeper, error) {
 	boot, err := lease.BootID()
@@ -140,7 +140,7 @@ func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lea
 	}
 	return lease.New(lease.Config{
 		Renew: func(ctx context.Context, begin bool) (time.Duration, error) {
-			ctx, cancel := context.WithTimeout(ctx, renewFor)
+			ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 			defer cancel()
 			got, err := c.RenewLease(ctx, f.namespace, f.pod, f.podUID, begin)
 			return time.Duration(got.DurationMs) * time.Millisecond, leaseError(err)

@@ -105,7 +105,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		return err
 	}
 	r.importRows = newImportRows(files, known)
-	err = r.all(ctx, files)
+	err = r.importAll(ctx, files)
 	r.meter.Close()
 	report := newImportReport(r.rows, r.histories.files)
 	printed := f.Print(cmd.OutOrStdout(), report, report.table)

@@ -150,7 +150,7 @@ func (r *importRun) postHistories(
 // A retired key that is imported again is already known, so the cluster would store its protection. A dry run must change
 // nothing, and therefore skips such keys.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
-	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
+	keys = slices.DeleteFunc(r.withResult(keys, resultWouldImport), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		return r.flags.dryRun && r.known[key.public].reimportable
 	})
@@ -178,7 +178,7 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			result := wire.ImportedHistory{Pubkey: row.Pubkey, Result: wire.HistoryResultImported}
 			markEmpty(&result, entry)
 			if result.Result != resultEmpty {
-				result.Result = resultWould
+				result.Result = resultWouldImport
 			}
 			file.Keys = append(file.Keys, result)
 		})

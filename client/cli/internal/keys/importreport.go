@@ -10,7 +10,7 @@ import (
 
 // The command reports these import results in addition to the results that the API defines. The values are part of the JSON output.
 const (
-	resultWould = "would be imported"
+	resultWouldImport = "would be imported"
 	// resultOwn means that the cluster already has the key, derived from its seed.
 	resultOwn = "own key"
 	// resultRetired means that the cluster has retired the key and does not allow it to be imported again.
@@ -87,7 +87,7 @@ func (r ImportReport) table(g *kit.Grid) {
 		g.Note("%s skipped for the same reasons: --output json lists all", format.Plural(hidden, "more file"))
 	}
 	g.Note("total: %s", kit.Counts(inAll, []string{
-		string(wire.ImportResultImported), resultWould, string(wire.ImportResultKnown), resultOwn, resultRetired, resultDuplicate,
+		string(wire.ImportResultImported), resultWouldImport, string(wire.ImportResultKnown), resultOwn, resultRetired, resultDuplicate,
 		ResultRefused, resultSkipped, resultUnknown,
 	}))
 	for _, file := range r.SlashingProtection {
@@ -134,8 +134,8 @@ func (p ImportedProtection) notes(g *kit.Grid) {
 	how := string(wire.HistoryResultImported)
 	for _, key := range p.Keys {
 		switch key.Result {
-		case resultWould:
-			how = resultWould
+		case resultWouldImport:
+			how = resultWouldImport
 			done++
 		case wire.HistoryResultImported:
 			done++

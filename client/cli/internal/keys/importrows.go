@@ -119,7 +119,7 @@ func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchK
 		row.Disabled = true
 		row.remark("disabled in the old client")
 	}
-	if row.Result == resultWould {
+	if row.Result == resultWouldImport {
 		key.secret = entry.Secret
 	} else if entry.Secret != nil {
 		entry.Secret.Zero()
@@ -129,7 +129,7 @@ func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchK
 }
 
 func (r *importRows) classify(key validator.PublicKey, file string) importRow {
-	row := importRow{Pubkey: key.String(), Result: resultWould, File: file}
+	row := importRow{Pubkey: key.String(), Result: resultWouldImport, File: file}
 	known, isKnown := r.known[key]
 	switch first, again := r.first[key]; {
 	case again:
@@ -182,7 +182,7 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 			continue
 		}
 		row := r.classify(key, refused.File)
-		if row.Result == resultWould {
+		if row.Result == resultWouldImport {
 			continue
 		}
 		r.rows[i] = row

@@ -69,8 +69,8 @@ func (r *importRun) clusterPays(ctx context.Context) bool {
 	return err == nil && page.Funds.Account != "" && !page.Pace.Off
 }
 
-// all imports all files in batches. Afterwards the report has a row for every file, even if an error is returned.
-func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
+// importAll imports all files in batches. Afterwards the report has a row for every file, even if an error is returned.
+func (r *importRun) importAll(ctx context.Context, files keystore.Inventory) (err error) {
 	defer r.opener.Zero()
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
 		if one.Share {
@@ -110,7 +110,7 @@ func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 		}
 	}
 	for _, key := range keys {
-		if row := &r.rows[key.row]; err != nil && row.Result == resultWould {
+		if row := &r.rows[key.row]; err != nil && row.Result == resultWouldImport {
 			row.Result = resultUnknown
 			row.Reason = reasonInterrupted
 		}
@@ -171,12 +171,12 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	// Ignore cancellation from here on, so that an interruption cannot leave keys without their slashing protection. The
 	// protection needs a second request, because the cluster accepts it only for keys that it already has.
 	ctx = context.WithoutCancel(ctx)
-	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
+	if fresh := r.withResult(keys, resultWouldImport); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
 	} else if err := r.importKeys(ctx, r.poolFor(keys[0]), fresh); err != nil {
 		return err
 	}
-	return r.importHistories(ctx, r.withResult(keys, resultWould, string(wire.ImportResultImported), string(wire.ImportResultKnown),
+	return r.importHistories(ctx, r.withResult(keys, resultWouldImport, string(wire.ImportResultImported), string(wire.ImportResultKnown),
 		resultOwn))
 }
 
@@ -219,7 +219,7 @@ func (r *importRun) importKeys(ctx context.Context, pool string, keys []batchKey
 			continue
 		}
 		if err := r.explainKnown(ctx, keys[i].public, row); err != nil {
-			row.Result = resultWould
+			row.Result = resultWouldImport
 			return err
 		}
 	}

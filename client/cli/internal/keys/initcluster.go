@@ -131,7 +131,7 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	defer seed.Zero()
-	return f.install(cmd, c, status, seed)
+	return f.submitSeed(cmd, c, status, seed)
 }
 
 // seed reads the mnemonic, or generates one and ensures that the user has a copy.
@@ -170,15 +170,15 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 		}
 		return mnemonic.Seed(passphrase.text), nil
 	}
-	return mnemonic.Seed(passphrase.text), confirmWords(cmd, mnemonic, f.yes)
+	return mnemonic.Seed(passphrase.text), confirmMnemonic(cmd, mnemonic, f.yes)
 }
 
 // maxSubmissions limits how many times the seed is submitted. The seed is encrypted for the current leader, so it must be
 // submitted again whenever the leader changes.
 const maxSubmissions = 5
 
-// install submits the seed, encrypted for the current leader.
-func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
+// submitSeed submits the seed, encrypted for the current leader.
+func (f *initFlags) submitSeed(cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
 	ctx := cmd.Context()
 	fingerprint := seed.Fingerprint()
 	for try := 1; ; try++ {
@@ -235,20 +235,20 @@ func submit(ctx context.Context, c *client.Client, status wire.SeedStatus, seed 
 	}
 	plaintext := seed.Bytes()
 	defer clear(plaintext)
-	sealed, err := status.Recipient.Seal(wire.SeedInfo(status.ClusterID), plaintext)
+	encrypted, err := status.Recipient.Seal(wire.SeedInfo(status.ClusterID), plaintext)
 	if err != nil {
 		return fmt.Errorf("encrypt the seed for the leader: %w", err)
 	}
-	return c.PutSeed(ctx, wire.SealedSeed{Recipient: status.Recipient, Sealed: sealed})
+	return c.PutSeed(ctx, wire.SealedSeed{Recipient: status.Recipient, Sealed: encrypted})
 }
 
 const (
-	askedWords      = 3
-	confirmAttempts = 3
+	mnemonicWordsAsked = 3
+	confirmAttempts    = 3
 )
 
-// confirmWords prints a mnemonic and asks for some of its words, to ensure that the user has a copy.
-func confirmWords(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) error {
+// confirmMnemonic prints a mnemonic and asks for some of its words, to ensure that the user has a copy.
+func confirmMnemonic(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) error {
 	w := cmd.ErrOrStderr()
 	words := strings.Fields(mnemonic.Reveal())
 	fmt.Fprint(w, "This mnemonic restores all keys. It is shown once: write it down.\n\n")
@@ -264,7 +264,7 @@ func confirmWords(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) err
 	}
 	answers := bufio.NewReader(cmd.InOrStdin())
 	for range confirmAttempts {
-		right, err := askWords(cmd.Context(), w, answers, words)
+		right, err := askMnemonicWords(cmd.Context(), w, answers, words)
 		if err != nil {
 			return fmt.Errorf("mnemonic not confirmed, nothing was submitted: %w", err)
 		}
@@ -276,8 +276,8 @@ func confirmWords(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) err
 	return errors.New("mnemonic not confirmed, nothing was submitted")
 }
 
-func askWords(ctx context.Context, w io.Writer, answers *bufio.Reader, words []string) (bool, error) {
-	numbers := rand.Perm(len(words))[:askedWords] //nolint:gosec // which words are asked is no secret
+func askMnemonicWords(ctx context.Context, w io.Writer, answers *bufio.Reader, words []string) (bool, error) {
+	numbers := rand.Perm(len(words))[:mnemonicWordsAsked] //nolint:gosec // which words are asked is no secret
 	slices.Sort(numbers)
 	for _, i := range numbers {
 		fmt.Fprintf(w, "Word %d: ", i+1)

@@ -53,11 +53,11 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 		}
 		lookup := &keyLookup{cmd: cmd, app: a, use: use}
 		defer lookup.close()
-		keys, err := lookup.all(names)
+		keys, err := lookup.resolveAll(names)
 		if err != nil {
 			return err
 		}
-		if err := lookup.flag("into"); err != nil {
+		if err := lookup.resolveFlag("into"); err != nil {
 			return err
 		}
 		return run(cmd, keys)
@@ -68,7 +68,7 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 // flagOrRangeError explains "seed:4 -11", whose second half looks like a flag.
 func flagOrRangeError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && validatorIndex.MatchString(unknown.GetSpecifiedName()) {
-		return kit.Usagef("%w: %w", err, errNearRange)
+		return kit.Usagef("%w: %w", err, errMisspelledRange)
 	}
 	return kit.FlagError(cmd, err)
 }
@@ -96,14 +96,14 @@ func (l *keyLookup) close() {
 	}
 }
 
-func (l *keyLookup) all(names []keyName) ([]string, error) {
+func (l *keyLookup) resolveAll(names []keyName) ([]string, error) {
 	keys := []string{}
 	seen := map[string]bool{}
 	for _, name := range names {
 		if err := l.cmd.Context().Err(); err != nil {
 			return nil, fmt.Errorf("look up the keys: %w", err)
 		}
-		named, err := l.several(name)
+		named, err := l.resolveSeveral(name)
 		if err != nil {
 			return nil, err
 		}
@@ -117,10 +117,10 @@ func (l *keyLookup) all(names []keyName) ([]string, error) {
 	return keys, nil
 }
 
-// several returns the keys that a name stands for. It can omit keys that it has returned before.
-func (l *keyLookup) several(name keyName) ([]string, error) {
+// resolveSeveral returns the keys that a name stands for. It can omit keys that it has returned before.
+func (l *keyLookup) resolveSeveral(name keyName) ([]string, error) {
 	if name.kind != seedName || l.use != severalKeys {
-		key, err := l.one(name)
+		key, err := l.resolveOne(name)
 		return []string{key}, err
 	}
 	r, err := parseSeedRange(name.text)
@@ -133,8 +133,8 @@ func (l *keyLookup) several(name keyName) ([]string, error) {
 	return l.seed.take(r)
 }
 
-// flag resolves the key in the named flag to a full public key. It does nothing if the command has no such flag.
-func (l *keyLookup) flag(name string) error {
+// resolveFlag resolves the key in the named flag to a full public key. It does nothing if the command has no such flag.
+func (l *keyLookup) resolveFlag(name string) error {
 	names, err := keysOfFlag(l.cmd, name, oneKey)
 	if err != nil || len(names) == 0 {
 		return err
@@ -142,26 +142,26 @@ func (l *keyLookup) flag(name string) error {
 	if len(names) > 1 {
 		return kit.Usagef("--%s takes one public key, got %d", name, len(names))
 	}
-	key, err := l.one(names[0])
+	key, err := l.resolveOne(names[0])
 	if err != nil {
 		return err
 	}
 	return l.cmd.Flags().Set(name, key)
 }
 
-func (l *keyLookup) one(name keyName) (string, error) {
+func (l *keyLookup) resolveOne(name keyName) (string, error) {
 	if key, err := validator.ParsePublicKey(name.text); err == nil {
 		return key.String(), nil
 	}
 	if name.kind == seedName {
-		return l.ofSeed(name.text)
+		return l.resolveSeedIndex(name.text)
 	}
 	if err := l.connect(); err != nil {
 		return "", err
 	}
 	ctx := l.cmd.Context()
 	if name.isIndex() {
-		key, err := l.ofIndex(ctx, name.text)
+		key, err := l.resolveValidatorIndex(ctx, name.text)
 		if !errors.Is(err, errNoIndex) || l.use != shownKey || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {
 			return key, err
 		}
@@ -187,8 +187,8 @@ func (l *keyLookup) loadSeed() (err error) {
 	return err
 }
 
-// ofSeed resolves an index of the seed, where only one key may be named.
-func (l *keyLookup) ofSeed(text string) (string, error) {
+// resolveSeedIndex resolves an index of the seed, where only one key may be named.
+func (l *keyLookup) resolveSeedIndex(text string) (string, error) {
 	r, err := parseSeedRange(text)
 	if err != nil {
 		return "", err
@@ -199,7 +199,7 @@ func (l *keyLookup) ofSeed(text string) (string, error) {
 	if err := l.loadSeed(); err != nil {
 		return "", err
 	}
-	at, _, err := l.seed.places(r)
+	at, _, err := l.seed.positions(r)
 	if err != nil {
 		return "", err
 	}
@@ -208,10 +208,10 @@ func (l *keyLookup) ofSeed(text string) (string, error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// ofIndex resolves the validator index in text to a public key. A bare number can be ambiguous: 1234 could also be the first
-// digits of another public key (see "keys show"), or another key's derivation index (see "keys list"). In that case ofIndex
+// resolveValidatorIndex resolves the validator index in text to a public key. A bare number can be ambiguous: 1234 could also be the first
+// digits of another public key (see "keys show"), or another key's derivation index (see "keys list"). In that case resolveValidatorIndex
 // fails, and the user must write "index:1234".
-func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
+func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (string, error) {
 	number, explicit := strings.CutPrefix(text, "index:")
 	if err := l.load(ctx, number); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)
@@ -280,9 +280,9 @@ func (l *keyLookup) load(ctx context.Context, number string) (err error) {
 // candidates returns all keys. A command that shows one key needs only those that its number can mean, if the servers can find them.
 func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
 	if l.use == shownKey {
-		meant, err := keysMeantBy(ctx, l.client, number)
+		matches, err := keysMatchingNumber(ctx, l.client, number)
 		if p, refused := errors.AsType[*client.Problem](err); !refused || p.Field != "validatorIndex" {
-			return meant, err
+			return matches, err
 		}
 	}
 	for key, err := range l.client.Keys(ctx, "") {
@@ -294,8 +294,8 @@ func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.
 	return keys, nil
 }
 
-// keysMeantBy returns the keys that have the number as their validator index or their first digits, sorted by public key.
-func keysMeantBy(ctx context.Context, c *client.Client, number string) ([]wire.Key, error) {
+// keysMatchingNumber returns the keys that have the number as their validator index or their first digits, sorted by public key.
+func keysMatchingNumber(ctx context.Context, c *client.Client, number string) ([]wire.Key, error) {
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
 		return nil, err
@@ -332,7 +332,7 @@ func KeyOfFlag(cmd *cobra.Command, c *client.Client, flag string) (string, error
 		return "", kit.Usagef("--%s takes one public key, got %d", flag, len(names))
 	}
 	lookup := &keyLookup{cmd: cmd, client: c, use: shownKey}
-	return lookup.one(names[0])
+	return lookup.resolveOne(names[0])
 }
 
 const (
@@ -350,8 +350,8 @@ var printedKey = regexp.MustCompile(`^0x[0-9a-f]{10}(…|\.\.\.)$`)
 
 // allowsAbbreviation reports whether word may stand for the only key that begins so. Commands that change a key accept only
 // what tables print. A mistyped digit of ten is unlikely to select another key, and the dots show that the rest was not lost.
-func (use keyUse) allowsAbbreviation(word string) bool {
-	if use == shownKey {
+func (u keyUse) allowsAbbreviation(word string) bool {
+	if u == shownKey {
 		return shortKey.MatchString(word)
 	}
 	return printedKey.MatchString(word)

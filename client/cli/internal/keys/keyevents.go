@@ -12,18 +12,18 @@ import (
 
 const eventTime = "2006-01-02 15:04:05Z"
 
-// askKeyEvents returns the function that ends a key's description. Admins without limits get the
+// fetchKeyEvents returns the function that ends a key's description. Admins without limits get the
 // key's whole history, and other callers its latest events.
-func askKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
+func fetchKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
 	if key.Ordinal == 0 {
-		events := askEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
+		events := fetchEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
 		return func(g *kit.Grid) { printLatestEvents(g, events) }
 	}
 	return func(g *kit.Grid) { printKeyHistory(ctx, g, c, pubkey, key, eventSentence) }
 }
 
-// wording returns the columns EVENT and DETAIL.
-type wording func(wire.Event, wire.Key) (event, detail string)
+// eventFormatter returns the columns EVENT and DETAIL.
+type eventFormatter func(wire.Event, wire.Key) (event, detail string)
 
 func eventTitle(e wire.Event, key wire.Key) (event, detail string) {
 	return e.Title, eventDetail(e, key)
@@ -38,7 +38,7 @@ func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
 }
 
 func printKeyHistory(
-	ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key, words wording,
+	ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key, words eventFormatter,
 ) {
 	// Without an ordinal the request would be refused, and would count as an attempt to gain access.
 	if key.Ordinal == 0 {

@@ -44,12 +44,12 @@ var (
 	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?$`)
 	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name or content of a column.
 	attemptedKey = regexp.MustCompile(`^(0x|index:|[0-9]+$|[0-9a-f]{8})`)
-	// nearRange matches a word that is a range in another notation, such as 0-63 or index:0..63, or a
+	// misspelledRange matches a word that is a range in another notation, such as 0-63 or index:0..63, or a
 	// part of a range with spaces.
-	nearRange = regexp.MustCompile(`^(?:` + rangeEnd + rangeDash + rangeEnd + `|seeds?[:=]?[0-9]{0,10})$`)
+	misspelledRange = regexp.MustCompile(`^(?:` + rangeEnd + rangeDash + rangeEnd + `|seeds?[:=]?[0-9]{0,10})$`)
 )
 
-var errNearRange = errors.New("this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
+var errMisspelledRange = errors.New("this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
 
 var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
 	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
@@ -101,7 +101,7 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero bytes, which leaves ASCII text
 		// after a byte-order mark. Remove that mark.
 		if _, err := list.split(cmd.Context(), strings.TrimPrefix(arg, "\xff\xfe")); err != nil {
-			return nil, located(err, fmt.Sprintf("argument %d", i+1))
+			return nil, withPosition(err, fmt.Sprintf("argument %d", i+1))
 		}
 	}
 	for _, file := range files {
@@ -129,7 +129,7 @@ func continuesRange(args []string, i int) bool {
 func keysOfFlag(cmd *cobra.Command, flag string, use keyUse) ([]keyName, error) {
 	list := newKeyList(use)
 	if _, err := list.split(cmd.Context(), kit.FlagText(cmd, flag)); err != nil {
-		return nil, located(err, "--"+flag)
+		return nil, withPosition(err, "--"+flag)
 	}
 	return list.names, nil
 }
@@ -184,7 +184,7 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 				"in a CSV file, name the column of the public keys pubkey, and make that header the first row", label, number)
 		}
 		if err != nil {
-			return located(err, fmt.Sprintf("%s, line %d", label, number))
+			return withPosition(err, fmt.Sprintf("%s, line %d", label, number))
 		}
 		// A number on the same line as a key could be a row number or a balance, so it must not be taken as an index.
 		if has.mixesKeysAndNumbers() {
@@ -217,8 +217,8 @@ type nameError struct {
 
 func (e *nameError) Unwrap() error { return e.error }
 
-// located adds the position of a text to its nameError. It returns other errors unchanged.
-func located(err error, where string) error {
+// withPosition adds the position of a text to its nameError. It returns other errors unchanged.
+func withPosition(err error, where string) error {
 	bad, ok := errors.AsType[*nameError](err)
 	if !ok {
 		return err
@@ -299,7 +299,7 @@ func (l *keyList) add(word string) (nameKind, error) {
 	return kind, nil
 }
 
-func (use keyUse) kindOf(word string) (nameKind, error) {
+func (u keyUse) kindOf(word string) (nameKind, error) {
 	if strings.HasPrefix(word, seedPrefix) {
 		_, err := parseSeedRange(word)
 		return seedName, err
@@ -312,11 +312,11 @@ func (use keyUse) kindOf(word string) (nameKind, error) {
 		return indexName, nil
 	case validatorIndex.MatchString(word):
 		return numberName, nil
-	case use.allowsAbbreviation(word):
+	case u.allowsAbbreviation(word):
 		return publicKeyName, nil
-	case nearRange.MatchString(word):
-		return 0, errNearRange
-	case use == shownKey:
+	case misspelledRange.MatchString(word):
+		return 0, errMisspelledRange
+	case u == shownKey:
 		return 0, fmt.Errorf("%w; give all of its digits, or at least the first four, or a validator index", withoutCharacter(err, word))
 	}
 	return 0, fmt.Errorf("%w; give all of its digits, or a validator index", withoutCharacter(err, word))
@@ -458,8 +458,8 @@ func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
 	return s, nil
 }
 
-// places returns the positions of a range's keys, without the end. It fails unless the cluster has every one of them.
-func (s *seedKeys) places(r seedRange) (from, to int, err error) {
+// positions returns the positions of a range's keys, without the end. It fails unless the cluster has every one of them.
+func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	from = sort.Search(len(s.keys), func(i int) bool { return s.keys[i].index >= r.first })
 	//nolint:gosec // positions are not negative
 	present := sort.Search(len(s.keys)-from, func(i int) bool { return s.keys[from+i].index != r.first+uint64(i) })
@@ -473,7 +473,7 @@ func (s *seedKeys) places(r seedRange) (from, to int, err error) {
 
 // take returns the public keys of a range, except those that it has returned before.
 func (s *seedKeys) take(r seedRange) (pubkeys []string, err error) {
-	from, to, err := s.places(r)
+	from, to, err := s.positions(r)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func DepositsCommand(a *kit.App) *cobra.Command {
 
 func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	all := wire.DepositPage{Deposits: []wire.Deposit{}}
-	err := pages(func(cursor string) (string, error) {
+	err := forEachPage(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).DepositPage(ctx, wire.DepositState(l.State), cursor)
 		all.Deposits = append(all.Deposits, page.Deposits...)
 		all.Counts = page.Counts
@@ -50,15 +50,15 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
 		for _, d := range all.Deposits {
-			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
+			g.Row(d.Pubkey, d.State, blankIfZero(d.AmountGwei), nonceText(d), blankIfZero(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
 		if all.Waiting.Code != "" {
 			g.Note("waiting: %s (%s)", all.Waiting.Detail, all.Waiting.Code)
 		}
-		funds(g, all.Funds)
-		pace(g, all.Pace)
-		spares(g, all.Spares)
+		printFunds(g, all.Funds)
+		printDepositLimits(g, all.Pace)
+		printSpareKeys(g, all.Spares)
 	})
 }
 
@@ -89,11 +89,11 @@ func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return l.Print(cmd.OutOrStdout(), d, func(g *kit.Grid) {
 		g.Row("public key", d.Pubkey)
 		g.Row("state", d.State)
-		g.Row("amount in gwei", number(d.AmountGwei))
+		g.Row("amount in gwei", blankIfZero(d.AmountGwei))
 		g.Row("withdrawal credentials", d.WithdrawalCredentials)
-		g.Row("chain", number(d.ChainID))
+		g.Row("chain", blankIfZero(d.ChainID))
 		g.Row("account", d.Account)
-		g.Row("block", strings.TrimSpace(number(d.BlockNumber)+" "+d.BlockHash))
+		g.Row("block", strings.TrimSpace(blankIfZero(d.BlockNumber)+" "+d.BlockHash))
 		for _, attempt := range d.Attempts {
 			g.Row("attempt", fmt.Sprintf("nonce %d, %s, fee cap %d wei, tip %d wei",
 				attempt.Nonce, attempt.TxHash, attempt.FeeCapWei, attempt.TipWei))
@@ -104,8 +104,8 @@ func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	})
 }
 
-// nonce returns the nonce of a deposit as text. It is empty if the deposit has no transaction yet.
-func nonce(d wire.Deposit) string {
+// nonceText returns the nonce of a deposit as text. It is empty if the deposit has no transaction yet.
+func nonceText(d wire.Deposit) string {
 	if len(d.Attempts) == 0 && d.TxHash == "" {
 		return ""
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// keyListing has the flags of "keys list".
 type keyListing struct {
 	kit.Listing
 
@@ -26,7 +27,7 @@ type keyListing struct {
 
 func KeysCommand(a *kit.App) *cobra.Command {
 	list := &keyListing{}
-	show := &description{app: a}
+	show := &describeCommand{app: a}
 	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
 	const showSummary = "Show a key, its health and its history; its first digits are enough"
 	return kit.Group("keys", "Manage validator keys",
@@ -42,7 +43,7 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		return err
 	}
 	all := wire.KeyPage{Keys: []wire.Key{}}
-	err = pages(func(cursor string) (string, error) {
+	err = forEachPage(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
 		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) || !hasCredentials(key) })
 		all.Keys = append(all.Keys, page.Keys...)
@@ -55,7 +56,7 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "PODS", "VALIDATOR")
 		for _, key := range all.Keys {
-			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
+			g.Row(key.Pubkey, stateOf(key), indexText(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
 		}
 		g.Note("%s; total: %s%s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates), indexLegend(all.Keys))
 	})
@@ -70,7 +71,7 @@ func indexLegend(keys []wire.Key) string {
 	return fmt.Sprintf("; INDEX is the index in the seed, as in %s%d", seedPrefix, keys[i].Index)
 }
 
-func (l *description) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	pubkey, err := validator.ParsePublicKey(args[0])
 	if err != nil {
 		return err
@@ -102,7 +103,7 @@ func (l *description) key(ctx context.Context, cmd *cobra.Command, c *client.Cli
 			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
 		}
 		if key.RetiredReason != "" {
-			g.Row("retired", retirement(key.RetiredReason, key.RetiredDetail))
+			g.Row("retired", retirementText(key.RetiredReason, key.RetiredDetail))
 		}
 		if key.ValidatorIndex != nil {
 			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)", key.ValidatorStatus, *key.ValidatorIndex))
@@ -128,8 +129,8 @@ func (l *description) key(ctx context.Context, cmd *cobra.Command, c *client.Cli
 			printKeyHistory(ctx, g, c, pubkey, key, eventTitle)
 			return
 		}
-		health := askGlance(ctx, c, client.HealthFilter{Key: key.Pubkey})
-		printEvents := askKeyEvents(ctx, c, pubkey, key)
+		health := fetchHealthSummary(ctx, c, client.HealthFilter{Key: key.Pubkey})
+		printEvents := fetchKeyEvents(ctx, c, pubkey, key)
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindKey)
 		g.Note("")
 		printEvents(g)
@@ -149,7 +150,7 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 		g.Row("current credentials", key.CurrentCredentials)
 	}
 	if exit := key.Exit; exit.State != "" {
-		g.Row("exit", fmt.Sprintf("%s; first sent %s", cmp.Or(exitStates[exit.State], exit.State), minute(exit.SubmittedAt)))
+		g.Row("exit", fmt.Sprintf("%s; first sent %s", cmp.Or(exitStates[exit.State], exit.State), minuteText(exit.SubmittedAt)))
 	}
 	hasExited := strings.HasPrefix(key.ValidatorStatus, "exited_") || strings.HasPrefix(key.ValidatorStatus, "withdrawal_")
 	if hasExited && key.State != wire.KeyStateRetired {
@@ -240,8 +241,8 @@ func stateOf(key wire.Key) string {
 	return string(key.State)
 }
 
-// index returns the key's derivation index as text. It is empty for an imported key.
-func index(key wire.Key) string {
+// indexText returns the key's derivation index as text. It is empty for an imported key.
+func indexText(key wire.Key) string {
 	if key.Imported {
 		return ""
 	}

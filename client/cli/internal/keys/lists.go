@@ -8,17 +8,18 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
+// listing has the flags that list commands share. Its methods run the commands for deposits and pools.
 type listing struct{ kit.Listing }
 
-func number(n int64) string {
+func blankIfZero(n int64) string {
 	if n == 0 {
 		return ""
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-// pages calls page repeatedly, each time with the cursor that the previous call returned, until that cursor is empty.
-func pages(page func(cursor string) (next string, err error)) error {
+// forEachPage calls page repeatedly, each time with the cursor that the previous call returned, until that cursor is empty.
+func forEachPage(page func(cursor string) (next string, err error)) error {
 	seen := map[string]bool{"": true}
 	for cursor := ""; ; {
 		next, err := page(cursor)

@@ -44,7 +44,7 @@ type podRow struct {
 func (p podRow) names() []string { return []string{p.Name, p.Namespace + "/" + p.Name} }
 
 // podRows returns a row for each pod that passes the filters. A pod that waits for its first keys
-// has no allocation, so only its health tells of it.
+// has no allocation, so only its health shows that it exists.
 func (l *podListing) podRows(allocations []wire.Allocation, objects []wire.ObjectHealth) []podRow {
 	rows := map[[2]string]podRow{}
 	for _, a := range allocations {
@@ -74,7 +74,7 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
-	objects, healthErr := askHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+	objects, healthErr := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
 	rows, err := kit.Named(l.podRows(l.filtered(list.Assignments), objects), args, "pod", podRow.names)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 	allocations := l.filtered(list.Assignments)
 	pods, err := kit.Named(l.podRows(allocations, nil), args, "pod", podRow.names)
 	if err != nil {
-		objects, _ := askHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+		objects, _ := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
 		pods, err = kit.Named(l.podRows(nil, objects), args, "pod", podRow.names)
 	}
 	if err != nil {
@@ -164,9 +164,9 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 // describePod starts the requests for a pod's description, and returns the function that prints it.
 func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments) func(*kit.Grid) {
 	name := p.Namespace + "/" + p.Name
-	health := askGlance(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
-	events := askEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
-	pauses := askAside(ctx, c.Pauses)
+	health := fetchHealthSummary(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
+	events := fetchEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})
+	pauses := fetchOptional(ctx, c.Pauses)
 	return func(g *kit.Grid) {
 		if len(own.Assignments) > 0 {
 			assignmentsTable(g, own)
@@ -179,7 +179,7 @@ func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p pod
 			g.Note("Pauses are unknown: %s", whyUnknown(err))
 		}
 		for _, pause := range all.Pauses {
-			if slices.ContainsFunc(own.Assignments, func(a wire.Allocation) bool { return covers(pause, a) }) {
+			if slices.ContainsFunc(own.Assignments, func(a wire.Allocation) bool { return pauseCovers(pause, a) }) {
 				g.Row("paused", pauseText(pause))
 			}
 		}
@@ -196,8 +196,8 @@ func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p pod
 	}
 }
 
-// covers reports whether a pause names a pod, its pool or one of its keys. No pause stops keystores.
-func covers(p wire.Pause, a wire.Allocation) bool {
+// pauseCovers reports whether a pause names a pod, its pool or one of its keys. No pause stops keystores.
+func pauseCovers(p wire.Pause, a wire.Allocation) bool {
 	if !a.RemoteSigner && !a.Shared {
 		return false
 	}

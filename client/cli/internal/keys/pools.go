@@ -18,7 +18,7 @@ import (
 
 func PoolsCommand(a *kit.App) *cobra.Command {
 	list := &listing{}
-	show := &description{app: a}
+	show := &describeCommand{app: a}
 	remove := &listing{}
 	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
@@ -39,7 +39,7 @@ func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Clien
 	})
 }
 
-func (l *description) pool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+func (l *describeCommand) pool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	p, err := c.Pool(args[0]).Get(ctx)
 	if err != nil {
 		return err
@@ -54,9 +54,9 @@ func (l *description) pool(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		g.Row("payer", s.Payer)
 		g.Row("withdrawal address", s.WithdrawalAddress)
 		g.Row("compounding", kit.YesNo(s.Compounding))
-		g.Row("amount in gwei", number(s.AmountGwei))
+		g.Row("amount in gwei", blankIfZero(s.AmountGwei))
 		g.Row("fee recipient", s.FeeRecipient)
-		g.Row("gas limit", number(s.GasLimit))
+		g.Row("gas limit", blankIfZero(s.GasLimit))
 		g.Row("graffiti", s.Graffiti)
 		builderRows(g, s)
 		g.Row("pause on slashing", kit.YesNo(s.PauseOnSlashing))
@@ -65,14 +65,14 @@ func (l *description) pool(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		g.Row("keys", kit.Counts(p.Keys, kit.KeyStates))
 		credentialRows(g, p.Credentials)
 		g.Row("counted keys", p.CountedKeys)
-		g.Row("maximum keys", number(s.MaxKeys))
+		g.Row("maximum keys", blankIfZero(s.MaxKeys))
 		if !describes(cmd) {
-			sharing(g, p, nil)
+			sharingRows(g, p, nil)
 			return
 		}
-		health := askGlance(ctx, c, client.HealthFilter{Pool: p.Name})
+		health := fetchHealthSummary(ctx, c, client.HealthFilter{Pool: p.Name})
 		objects, _ := health.health()
-		sharing(g, p, objects)
+		sharingRows(g, p, objects)
 		health.print(g, l.app.CanvasOf(cmd.OutOrStdout()), wire.ObjectKindPool)
 	})
 }
@@ -100,12 +100,12 @@ func capText(gwei int64) string {
 	return fmt.Sprintf("count up to %d gwei", gwei)
 }
 
-func sharing(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
+func sharingRows(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
 	if p.Spec.Shared.Copies <= 0 {
 		return
 	}
 	g.Row("copies", p.Spec.Shared.Copies)
-	g.Row("keys to pay for", number(p.Spec.Shared.Keys))
+	g.Row("keys to pay for", blankIfZero(p.Spec.Shared.Keys))
 	g.Row("keys in no working pod", p.UnservedKeys)
 	g.Row("keys with too few copies", p.KeysLackingCopies)
 	if groups := p.Spec.Shared.Groups; groups != nil {
@@ -186,8 +186,8 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 		if r.KeysInUse != nil {
 			inUse = strconv.FormatInt(*r.KeysInUse, 10)
 		}
-		g.Row(pod.Namespace+"/"+pod.Pod, faultsOf(r), r.SoleKeys, inUse, partOf(r.BlocksAsked, r.BlocksDue),
-			partOf(r.BlocksLanded, r.BlocksSigned), partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
+		g.Row(pod.Namespace+"/"+pod.Pod, faultsText(r), r.SoleKeys, inUse, fractionText(r.BlocksAsked, r.BlocksDue),
+			fractionText(r.BlocksLanded, r.BlocksSigned), fractionText(r.SyncAsked, r.SyncDue), fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
 	if knowsChain {
 		g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
@@ -203,7 +203,7 @@ func hasChainResults(p wire.PoolPod) bool {
 	return p.Results.BlocksDue+p.Results.SyncDue+p.Results.Votes > 0
 }
 
-func faultsOf(r *wire.PodResults) string {
+func faultsText(r *wire.PodResults) string {
 	none := "not known yet"
 	if r.BlocksLanded > 0 {
 		none = "none known"
@@ -215,7 +215,7 @@ func faultsOf(r *wire.PodResults) string {
 	return faults
 }
 
-func partOf(part, all int64) string {
+func fractionText(part, all int64) string {
 	if all == 0 {
 		return unknownResult
 	}

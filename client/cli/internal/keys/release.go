@@ -139,8 +139,8 @@ func (f *releaseFlags) withoutKeys(ctx context.Context, cmd *cobra.Command, c *c
 	return nil
 }
 
-// released is the JSON output of release.
-type released struct {
+// releaseOutput is the JSON output of release.
+type releaseOutput struct {
 	Namespace string   `json:"namespace"`
 	Pod       string   `json:"pod"`
 	PodUID    string   `json:"podUid,omitempty"`
@@ -148,8 +148,8 @@ type released struct {
 	Keys      []string `json:"keys"`
 }
 
-func (f *releaseFlags) result(podUID, outcome string, keys []string) released {
-	return released{Namespace: f.namespace, Pod: f.pod, PodUID: podUID, Outcome: outcome, Keys: kit.OrEmpty(keys)}
+func (f *releaseFlags) result(podUID, outcome string, keys []string) releaseOutput {
+	return releaseOutput{Namespace: f.namespace, Pod: f.pod, PodUID: podUID, Outcome: outcome, Keys: kit.OrEmpty(keys)}
 }
 
 // releaseOptions selects the allocation or waiting request to release. It always sets the UID, because another pod may

@@ -104,12 +104,12 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 		return err
 	}
 	f.retired = append(f.retired, key)
-	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))
+	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)", key.Pubkey, retirementText(key.RetiredReason, key.RetiredDetail))
 	return nil
 }
 
-// retirement returns one line that says why a key was retired. The line is empty if the key is not retired.
-func retirement(reason, detail string) string {
+// retirementText returns one line that says why a key was retired. The line is empty if the key is not retired.
+func retirementText(reason, detail string) string {
 	if detail == "" {
 		return reason
 	}

@@ -39,7 +39,7 @@ func (a *App) ReadsTerminal(in io.Reader) bool {
 
 // IsDiscarded reports whether w is the null device.
 func IsDiscarded(w io.Writer) bool {
-	file, ok := underlying(w).(*os.File)
+	file, ok := underlyingWriter(w).(*os.File)
 	if !ok {
 		return false
 	}
@@ -49,6 +49,6 @@ func IsDiscarded(w io.Writer) bool {
 }
 
 func IsTerminal(w io.Writer) bool {
-	file, ok := underlying(w).(*os.File)
+	file, ok := underlyingWriter(w).(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }

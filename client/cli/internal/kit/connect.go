@@ -195,8 +195,8 @@ func isSwitchedOn(cmd *cobra.Command, flag string) bool {
 const (
 	// reportEvery is the shortest time between two lines about the same kind of failure.
 	reportEvery = 5 * time.Second
-	// outageEnds is how long requests must go without a failure before the next failure counts as a new outage.
-	outageEnds = time.Minute
+	// outageEndsAfter is how long requests must go without a failure before the next failure counts as a new outage.
+	outageEndsAfter = time.Minute
 )
 
 // localPort matches the part of a network error that differs with every connection.
@@ -204,23 +204,23 @@ var localPort = regexp.MustCompile(`:\d+->`)
 
 // RetryReport returns a callback for [client.Config].Trouble that tells the user why a request is being retried. The callback
 // calls the function "say" with one line of text for each reason, once per outage.
-func (n *Connection) RetryReport(say func(line string)) func(error) {
+func (n *Connection) RetryReport(report func(line string)) func(error) {
 	return n.describeRetries(func(line string, repeated bool) {
 		if !repeated {
-			say(line)
+			report(line)
 		}
 	})
 }
 
 // describeRetries calls say at the first failure, whenever the kind of failure changes, and otherwise once per reportEvery.
-func (n *Connection) describeRetries(say func(line string, repeated bool)) func(error) {
+func (n *Connection) describeRetries(report func(line string, repeated bool)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {
 		again += fmt.Sprintf(" until --timeout %s ends", n.Timeout)
 	}
 	var mu sync.Mutex
 	var what string
-	said := make(map[string]bool)
+	seen := make(map[string]bool)
 	var began, failed, reported time.Time
 	return func(err error) {
 		mu.Lock()
@@ -235,10 +235,10 @@ func (n *Connection) describeRetries(say func(line string, repeated bool)) func(
 		case client.IsType(err, client.TypeNoLeader):
 			is = "no leader"
 		}
-		if now.Sub(failed) > outageEnds {
+		if now.Sub(failed) > outageEndsAfter {
 			began = now
 			what = ""
-			clear(said)
+			clear(seen)
 		}
 		failed = now
 		if is == what && now.Sub(reported) < reportEvery {
@@ -250,7 +250,7 @@ func (n *Connection) describeRetries(say func(line string, repeated bool)) func(
 			is += " for " + lasts.String()
 		}
 		reason := localPort.ReplaceAllString(err.Error(), "")
-		say(OneLine(fmt.Sprintf("%s: %v; %s", is, err, again)), said[reason])
-		said[reason] = true
+		report(OneLine(fmt.Sprintf("%s: %v; %s", is, err, again)), seen[reason])
+		seen[reason] = true
 	}
 }

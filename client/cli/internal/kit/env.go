@@ -91,7 +91,7 @@ func FlagText(cmd *cobra.Command, flag string) string {
 var (
 	// ourVariable matches the name in an entry of the environment. It ends at any separator, so that "NAME: secret=" shows no secret.
 	ourVariable = regexp.MustCompile(`(?i)^KEYSTEWARD[\w-]+`)
-	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value tells NAME_PORT from a mistake.
+	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value distinguishes NAME_PORT from a mistake.
 	serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 )
 
@@ -118,8 +118,8 @@ func nearestVariable(own []string, name string) string {
 		return ""
 	}
 	typed := strings.ToUpper(name)
-	fewestEdits := slices.MinFunc(own, func(a, b string) int { return distance(typed, a) - distance(typed, b) })
-	return cmp.Or(nearest(typed, own), fewestEdits)
+	fewestEdits := slices.MinFunc(own, func(a, b string) int { return editDistance(typed, a) - editDistance(typed, b) })
+	return cmp.Or(closestName(typed, own), fewestEdits)
 }
 
 func variablesOf(cmd *cobra.Command) (names []string) {

@@ -59,8 +59,8 @@ const (
 	signedOnly = "*"
 )
 
-// chart is the layout of a grid of epochs on a canvas.
-type chart struct {
+// epochChart is the layout of a grid of epochs on a canvas.
+type epochChart struct {
 	Canvas
 
 	grid   wire.EpochGrid
@@ -76,7 +76,7 @@ type chart struct {
 // Epochs draws a grid with its leaders and a legend. It leaves out the oldest epochs if they do not
 // fit, and returns nothing for a grid without cells.
 func (c Canvas) Epochs(grid wire.EpochGrid) []string {
-	h := &chart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[mark]bool{}}
+	h := &epochChart{Canvas: c, grid: grid, sources: map[wire.EpochSource]bool{}, used: map[mark]bool{}}
 	h.measure()
 	if h.shown == 0 {
 		return nil
@@ -84,7 +84,7 @@ func (c Canvas) Epochs(grid wire.EpochGrid) []string {
 	lines := []string{h.line("", h.axis(), "")}
 	if len(grid.Leaders) > 0 {
 		now := cmp.Or(OneLine(grid.Leaders[len(grid.Leaders)-1].Name), "none")
-		lines = append(lines, h.line(leaderLabel, h.leaders(), h.ending(now, h.keysWidth+h.healthWidth)))
+		lines = append(lines, h.line(leaderLabel, h.leaders(), h.truncateStart(now, h.keysWidth+h.healthWidth)))
 	}
 	for i, row := range grid.Rows {
 		lines = append(lines, h.line(h.labels[i], h.cells(row), h.health(row.Object)))
@@ -92,35 +92,35 @@ func (c Canvas) Epochs(grid wire.EpochGrid) []string {
 	return slices.Concat(lines, h.legend(), Wrap(h.sourceText(), c.Width))
 }
 
-func (h *chart) measure() {
+func (c *epochChart) measure() {
 	epochs := 0
 	namespaces := map[string]bool{"": true}
-	for _, row := range h.grid.Rows {
+	for _, row := range c.grid.Rows {
 		epochs = max(epochs, len(row.Cells))
 		namespaces[row.Object.Namespace] = true
-		h.sources[row.Source] = true
-		h.keysWidth = max(h.keysWidth, len(format.Plural(row.Object.Keys, "key"))+ColumnGap)
-		h.healthWidth = max(h.healthWidth, len(row.Object.Health.State.Label()))
+		c.sources[row.Source] = true
+		c.keysWidth = max(c.keysWidth, len(format.Plural(row.Object.Keys, "key"))+ColumnGap)
+		c.healthWidth = max(c.healthWidth, len(row.Object.Health.State.Label()))
 	}
-	h.labelWidth = len(leaderLabel)
-	for _, row := range h.grid.Rows {
-		label := h.ending(h.name(row, len(namespaces) > 2), max(h.Width/3, len(leaderLabel)))
-		h.labels = append(h.labels, label)
-		h.labelWidth = max(h.labelWidth, uniseg.StringWidth(label))
+	c.labelWidth = len(leaderLabel)
+	for _, row := range c.grid.Rows {
+		label := c.truncateStart(c.name(row, len(namespaces) > 2), max(c.Width/3, len(leaderLabel)))
+		c.labels = append(c.labels, label)
+		c.labelWidth = max(c.labelWidth, uniseg.StringWidth(label))
 	}
-	room := h.Width - h.labelWidth - h.healthWidth - 2*ColumnGap
-	if room-h.keysWidth < min(epochs, fewestEpochs) {
-		h.keysWidth = 0
+	room := c.Width - c.labelWidth - c.healthWidth - 2*ColumnGap
+	if room-c.keysWidth < min(epochs, fewestEpochs) {
+		c.keysWidth = 0
 	}
-	h.shown = min(epochs, max(room-h.keysWidth, 1))
-	h.skipped = epochs - h.shown
+	c.shown = min(epochs, max(room-c.keysWidth, 1))
+	c.skipped = epochs - c.shown
 }
 
-func (h *chart) hasBothSources() bool {
-	return h.sources[wire.EpochSourceChain] && h.sources[wire.EpochSourceSigned]
+func (c *epochChart) hasBothSources() bool {
+	return c.sources[wire.EpochSourceChain] && c.sources[wire.EpochSourceSigned]
 }
 
-func (h *chart) name(row wire.EpochRow, withNamespace bool) string {
+func (c *epochChart) name(row wire.EpochRow, withNamespace bool) string {
 	name := row.Object.Name
 	switch {
 	case row.Object.Kind == wire.ObjectKindKey:
@@ -130,14 +130,14 @@ func (h *chart) name(row wire.EpochRow, withNamespace bool) string {
 	case withNamespace:
 		name = row.Object.Namespace + "/" + name
 	}
-	if h.hasBothSources() && row.Source == wire.EpochSourceSigned {
+	if c.hasBothSources() && row.Source == wire.EpochSourceSigned {
 		name += signedOnly
 	}
 	return OneLine(name)
 }
 
-// ending shortens a name from its start, because the names of pods differ in their last characters.
-func (h *chart) ending(name string, width int) string {
+// truncateStart shortens a name from its start, because the names of pods differ in their last characters.
+func (c *epochChart) truncateStart(name string, width int) string {
 	if uniseg.StringWidth(name) <= width {
 		return name
 	}
@@ -145,33 +145,33 @@ func (h *chart) ending(name string, width int) string {
 	for len(rest) > 0 && uniseg.StringWidth(string(rest)) >= width {
 		rest = rest[1:]
 	}
-	return h.either("…", "~") + string(rest)
+	return c.unicodeOrASCII("…", "~") + string(rest)
 }
 
-func (h *chart) either(unicode, ascii string) string {
-	if h.Unicode {
+func (c *epochChart) unicodeOrASCII(unicode, ascii string) string {
+	if c.Unicode {
 		return unicode
 	}
 	return ascii
 }
 
-func (h *chart) line(label, cells, end string) string {
-	return strings.TrimRight(Padded(label, h.labelWidth+ColumnGap)+cells+Padded("", ColumnGap)+end, " ")
+func (c *epochChart) line(label, cells, end string) string {
+	return strings.TrimRight(Padded(label, c.labelWidth+ColumnGap)+cells+Padded("", ColumnGap)+end, " ")
 }
 
-func (h *chart) axis() string {
+func (c *epochChart) axis() string {
 	const now = "now"
-	oldest := format.Plural(h.shown-1, "epoch") + " ago "
-	if len(oldest)+len(now) > h.shown {
+	oldest := format.Plural(c.shown-1, "epoch") + " ago "
+	if len(oldest)+len(now) > c.shown {
 		oldest = ""
 	}
-	return Padded(oldest, h.shown-len(now)) + now
+	return Padded(oldest, c.shown-len(now)) + now
 }
 
 // leaderAt returns the last leader of a column's epoch. Its name is empty if there was none.
-func (h *chart) leaderAt(column int) (name string, known bool) {
-	end := h.grid.Start.Add(time.Duration(int64(h.skipped+column+1)*h.grid.EpochSeconds) * time.Second)
-	for _, span := range slices.Backward(h.grid.Leaders) {
+func (c *epochChart) leaderAt(column int) (name string, known bool) {
+	end := c.grid.Start.Add(time.Duration(int64(c.skipped+column+1)*c.grid.EpochSeconds) * time.Second)
+	for _, span := range slices.Backward(c.grid.Leaders) {
 		if span.Since.Before(end) {
 			return span.Name, true
 		}
@@ -180,15 +180,15 @@ func (h *chart) leaderAt(column int) (name string, known bool) {
 }
 
 // leaders draws a line for each leader, and a stroke in the epoch in which the next one took over.
-func (h *chart) leaders() string {
+func (c *epochChart) leaders() string {
 	type stretch struct {
 		name    string
 		columns int
 	}
 	var stretches []stretch
 	var text strings.Builder
-	for column := range h.shown {
-		name, known := h.leaderAt(column)
+	for column := range c.shown {
+		name, known := c.leaderAt(column)
 		last := len(stretches) - 1
 		switch {
 		case !known:
@@ -201,14 +201,14 @@ func (h *chart) leaders() string {
 	}
 	for i, s := range stretches {
 		if i > 0 {
-			text.WriteString(h.either("┤", "|"))
+			text.WriteString(c.unicodeOrASCII("┤", "|"))
 			s.columns--
 		}
 		label := cmp.Or(OneLine(s.name), "none") + " "
 		if uniseg.StringWidth(label) > s.columns {
 			label = ""
 		}
-		filler := h.either("─", "-")
+		filler := c.unicodeOrASCII("─", "-")
 		if s.name == "" {
 			filler = " "
 		}
@@ -217,43 +217,43 @@ func (h *chart) leaders() string {
 	return text.String()
 }
 
-func (h *chart) cells(row wire.EpochRow) string {
-	marks := slices.Repeat([]mark{markUnknown}, h.skipped+h.shown)
+func (c *epochChart) cells(row wire.EpochRow) string {
+	marks := slices.Repeat([]mark{markUnknown}, c.skipped+c.shown)
 	copy(marks, Each(row.Cells, markOf))
 	var text strings.Builder
-	for rest := marks[h.skipped:]; len(rest) > 0; {
+	for rest := marks[c.skipped:]; len(rest) > 0; {
 		m := rest[0]
 		alike := 1
 		for alike < len(rest) && rest[alike] == m {
 			alike++
 		}
-		h.used[m] = true
-		text.WriteString(h.Paint(m.style, strings.Repeat(h.either(m.unicode, m.ascii), alike)))
+		c.used[m] = true
+		text.WriteString(c.Paint(m.style, strings.Repeat(c.unicodeOrASCII(m.unicode, m.ascii), alike)))
 		rest = rest[alike:]
 	}
 	return text.String()
 }
 
-func (h *chart) health(o wire.ObjectHealth) string {
-	state := h.Paint(healthStyles[o.Health.State], o.Health.State.Label())
-	if h.keysWidth == 0 {
+func (c *epochChart) health(o wire.ObjectHealth) string {
+	state := c.Paint(healthStyles[o.Health.State], o.Health.State.Label())
+	if c.keysWidth == 0 {
 		return state
 	}
-	return Padded(format.Plural(o.Keys, "key"), h.keysWidth) + state
+	return Padded(format.Plural(o.Keys, "key"), c.keysWidth) + state
 }
 
 // legend explains the marks that the cells have used.
-func (h *chart) legend() (lines []string) {
+func (c *epochChart) legend() (lines []string) {
 	room := 0
 	for _, m := range allMarks {
-		if !h.used[m] {
+		if !c.used[m] {
 			continue
 		}
-		entry := h.Paint(m.style, h.either(m.unicode, m.ascii)) + " " + m.meaning
+		entry := c.Paint(m.style, c.unicodeOrASCII(m.unicode, m.ascii)) + " " + m.meaning
 		width := len("# " + m.meaning)
 		if room < ColumnGap+width {
 			lines = append(lines, entry)
-			room = h.Width - width
+			room = c.Width - width
 			continue
 		}
 		lines[len(lines)-1] += Padded("", ColumnGap) + entry
@@ -262,14 +262,14 @@ func (h *chart) legend() (lines []string) {
 	return lines
 }
 
-func (h *chart) sourceText() string {
-	text := "A cell is an epoch of " + Roughly(time.Duration(h.grid.EpochSeconds)*time.Second)
+func (c *epochChart) sourceText() string {
+	text := "A cell is an epoch of " + Roughly(time.Duration(c.grid.EpochSeconds)*time.Second)
 	switch {
-	case h.hasBothSources():
+	case c.hasBothSources():
 		return text + ", and shows what reached the chain (" + signedOnly + ": what was signed)."
-	case h.sources[wire.EpochSourceChain]:
+	case c.sources[wire.EpochSourceChain]:
 		return text + ", and shows what reached the chain."
-	case h.sources[wire.EpochSourceSigned]:
+	case c.sources[wire.EpochSourceSigned]:
 		return text + ", and shows what was signed."
 	}
 	return text + "."

@@ -33,8 +33,8 @@ var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
 // narrowestText is the preferred minimum width of a column with wrapped sentences. Narrower text is hard to read.
 const narrowestText = 20
 
-// fitted is a table whose columns are sized to fit the width of a terminal.
-type fitted struct {
+// fittedTable is a table whose columns are sized to fit the width of a terminal.
+type fittedTable struct {
 	titles []string
 	rows   [][]string
 	width  int
@@ -49,8 +49,8 @@ type fitted struct {
 // Fit narrows a table to the given width. It takes these steps in order until the table fits: abbreviate keys, hide optional
 // and empty columns, wrap the last column or move it below its row, and wrap the widest columns. Fit modifies the rows in
 // place.
-func Fit(titles []string, rows [][]string, width int) *fitted {
-	t := &fitted{titles: titles, rows: rows, width: width}
+func Fit(titles []string, rows [][]string, width int) *fittedTable {
+	t := &fittedTable{titles: titles, rows: rows, width: width}
 	t.measure()
 	if t.excess() <= 0 {
 		return t
@@ -80,7 +80,7 @@ func Fit(titles []string, rows [][]string, width int) *fitted {
 	return t
 }
 
-func (t *fitted) measure() {
+func (t *fittedTable) measure() {
 	t.widths = Each(t.titles, uniseg.StringWidth)
 	for _, row := range t.rows {
 		for i, cell := range row {
@@ -92,7 +92,7 @@ func (t *fitted) measure() {
 	}
 }
 
-func (t *fitted) excess() int {
+func (t *fittedTable) excess() int {
 	sum := -ColumnGap
 	for _, width := range t.widths {
 		if width > 0 {
@@ -104,7 +104,7 @@ func (t *fitted) excess() int {
 
 // hideOptional hides optional and empty columns until the table fits. Hiding a wide column can make room for a narrow one
 // that was hidden earlier, so hideOptional then restores every column that fits again.
-func (t *fitted) hideOptional() {
+func (t *fittedTable) hideOptional() {
 	full := slices.Clone(t.widths)
 	var empty []string
 	for i, title := range t.titles {
@@ -130,14 +130,14 @@ func (t *fitted) hideOptional() {
 
 // nextToNarrow returns the index of the column to narrow next, usually the widest. It prefers to leave the first column up to
 // half of the table's width, because users copy names from that column.
-func (t *fitted) nextToNarrow() int {
+func (t *fittedTable) nextToNarrow() int {
 	if others := t.widths[1:]; len(others) > 0 && t.widths[0] <= t.width/2 && slices.Max(others) > narrowestText/2 {
 		return 1 + slices.Index(others, slices.Max(others))
 	}
 	return slices.Index(t.widths, slices.Max(t.widths))
 }
 
-func (t *fitted) Print(w io.Writer, withTitles bool) {
+func (t *fittedTable) Print(w io.Writer, withTitles bool) {
 	if withTitles && t.titles != nil {
 		t.printRow(w, t.titles)
 	}
@@ -150,7 +150,7 @@ func (t *fitted) Print(w io.Writer, withTitles bool) {
 	}
 }
 
-func (t *fitted) printRow(w io.Writer, row []string) {
+func (t *fittedTable) printRow(w io.Writer, row []string) {
 	split := wrapAnywhere
 	if t.titles == nil {
 		// When a single object is shown, long words such as its public key stay whole, so that they can be copied.

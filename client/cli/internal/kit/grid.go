@@ -29,8 +29,8 @@ type Grid struct {
 
 	titles []string
 	rows   [][]string
-	// usual has pairs of a column title and a value. The column is omitted if all of its cells have that value.
-	usual [][2]string
+	// usualValues has pairs of a column title and a value. The column is omitted if all of its cells have that value.
+	usualValues [][2]string
 }
 
 func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }
@@ -40,11 +40,11 @@ func (g *Grid) Header(titles ...any) { g.titles = cellTexts(titles) }
 
 // OmitIfAll leaves a column out of the table if all of its cells have this value.
 func (g *Grid) OmitIfAll(title, value string) {
-	g.usual = append(g.usual, [2]string{title, cmp.Or(value, "-")})
+	g.usualValues = append(g.usualValues, [2]string{title, cmp.Or(value, "-")})
 }
 
 func (g *Grid) omitColumns() {
-	for _, column := range g.usual {
+	for _, column := range g.usualValues {
 		i := slices.Index(g.titles, column[0])
 		if i < 0 || slices.ContainsFunc(g.rows, func(row []string) bool { return row[i] != column[1] }) {
 			continue

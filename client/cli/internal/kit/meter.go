@@ -81,9 +81,9 @@ func (m *Meter) Close() {
 	}
 }
 
-// waiting shows what a command is waiting for. On a terminal it updates a single line, which includes the elapsed time.
+// waitIndicator shows what a command is waiting for. On a terminal it updates a single line, which includes the elapsed time.
 // Otherwise it prints a new line for each change.
-type waiting struct {
+type waitIndicator struct {
 	w        io.Writer
 	Terminal bool
 	quiet    bool
@@ -93,11 +93,11 @@ type waiting struct {
 	shown bool
 }
 
-func NewWaiting(w io.Writer, terminal, quiet bool) *waiting {
-	return &waiting{w: w, Terminal: terminal, quiet: quiet, since: time.Now()}
+func NewWaiting(w io.Writer, terminal, quiet bool) *waitIndicator {
+	return &waitIndicator{w: w, Terminal: terminal, quiet: quiet, since: time.Now()}
 }
 
-func (l *waiting) Show(what string) {
+func (l *waitIndicator) Show(what string) {
 	what = OneLine(what)
 	switch {
 	case l.quiet:
@@ -110,7 +110,7 @@ func (l *waiting) Show(what string) {
 	}
 }
 
-func (l *waiting) End() {
+func (l *waitIndicator) End() {
 	if l.shown {
 		fmt.Fprint(l.w, "\r\x1b[K")
 	}

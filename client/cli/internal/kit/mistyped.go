@@ -12,16 +12,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// suggestion begins the names of the annotations that [Suggest] sets.
-const suggestion = "instead-of-"
+// suggestionPrefix begins the names of the annotations that [Suggest] sets.
+const suggestionPrefix = "instead-of-"
 
 // Suggest sets the command to name if a user types a word that is no subcommand of cmd.
-func Suggest(cmd *cobra.Command, typed, command string) { Annotate(cmd, suggestion+typed, command) }
+func Suggest(cmd *cobra.Command, typed, command string) {
+	Annotate(cmd, suggestionPrefix+typed, command)
+}
 
 // unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar subcommand.
 func unknownCommand(cmd *cobra.Command, typed string) error {
 	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
-	if near := cmp.Or(cmd.Annotations[suggestion+strings.ToLower(typed)], nearest(typed, subcommands(cmd))); near != "" {
+	if near := cmp.Or(cmd.Annotations[suggestionPrefix+strings.ToLower(typed)], closestName(typed, subcommands(cmd))); near != "" {
 		text += ": did you mean " + near + "?"
 	}
 	return BadUsage{errors.New(text)}
@@ -32,7 +34,7 @@ func FileOrMistypedSubcommand(cmd *cobra.Command, args []string) error {
 	if err := OneArgument("file")(cmd, args); err != nil {
 		return err
 	}
-	if _, err := os.Stat(args[0]); err != nil && nearest(args[0], subcommands(cmd)) != "" {
+	if _, err := os.Stat(args[0]); err != nil && closestName(args[0], subcommands(cmd)) != "" {
 		return unknownCommand(cmd, args[0])
 	}
 	return nil
@@ -51,14 +53,14 @@ func subcommands(cmd *cobra.Command) (names []string) {
 // flags of the parent command. In that case FlagError reports only the mistyped subcommand.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
-		if cmd.Args == nil || cmd.Args(cmd, args) != nil || nearest(args[0], subcommands(cmd)) != "" {
+		if cmd.Args == nil || cmd.Args(cmd, args) != nil || closestName(args[0], subcommands(cmd)) != "" {
 			return unknownCommand(cmd, args[0])
 		}
 	}
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-		if near := nearest(unknown.GetSpecifiedName(), names); near != "" {
+		if near := closestName(unknown.GetSpecifiedName(), names); near != "" {
 			err = fmt.Errorf("%w: did you mean --%s?", err, near)
 		}
 	}
@@ -85,13 +87,13 @@ func valueError(name string, err *pflag.InvalidValueError) error {
 	return fmt.Errorf("%s %q: expected %s", name, err.GetValue(), expected)
 }
 
-// nearest returns the name with the smallest edit distance to typed. A name that begins with typed counts as one edit
+// closestName returns the name with the smallest edit distance to typed. A name that begins with typed counts as one edit
 // away. The result is empty if no name is similar.
-func nearest(typed string, names []string) string {
+func closestName(typed string, names []string) string {
 	best := ""
 	fewest := 3
 	for _, name := range names {
-		changes := distance(typed, name)
+		changes := editDistance(typed, name)
 		if len(typed) > 2 && strings.HasPrefix(name, typed) {
 			changes = 1
 		}
@@ -103,8 +105,8 @@ func nearest(typed string, names []string) string {
 	return best
 }
 
-// distance is the number of characters to insert, delete or replace (Levenshtein).
-func distance(a, b string) int {
+// editDistance is the number of characters to insert, delete or replace (Levenshtein).
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

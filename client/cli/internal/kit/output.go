@@ -226,10 +226,10 @@ func printYAML(w io.Writer, value any) error {
 	}
 	// JSON is valid YAML, except that YAML needs escapes for unprintable characters.
 	var document yaml.Node
-	if err := yaml.Unmarshal(escaped(text), &document); err != nil {
+	if err := yaml.Unmarshal(escapeNonASCII(text), &document); err != nil {
 		return fmt.Errorf("encode as YAML: %w", err)
 	}
-	restyle(&document)
+	removeQuotes(&document)
 	encoder := yaml.NewEncoder(w)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
@@ -239,9 +239,9 @@ func printYAML(w io.Writer, value any) error {
 	return encoder.Close()
 }
 
-// escaped replaces the non-ASCII characters in a JSON text with YAML escape sequences. This is safe because such characters
+// escapeNonASCII replaces the non-ASCII characters in a JSON text with YAML escape sequences. This is safe because such characters
 // occur only inside strings.
-func escaped(text []byte) []byte {
+func escapeNonASCII(text []byte) []byte {
 	var safe []byte
 	for _, r := range string(text) {
 		if r < 0x7f {
@@ -253,9 +253,9 @@ func escaped(text []byte) []byte {
 	return safe
 }
 
-// restyle removes unnecessary quotes. Texts that begin with 0x keep them: YAML 1.1 readers would parse a
+// removeQuotes removes unnecessary quotes. Texts that begin with 0x keep them: YAML 1.1 readers would parse a
 // public key as an integer.
-func restyle(node *yaml.Node) {
+func removeQuotes(node *yaml.Node) {
 	text := node.Kind == yaml.ScalarNode && node.Tag == "!!str"
 	var plain yaml.Node
 	switch {
@@ -268,7 +268,7 @@ func restyle(node *yaml.Node) {
 		node.Style = plain.Style
 	}
 	for _, inner := range node.Content {
-		restyle(inner)
+		removeQuotes(inner)
 	}
 }
 

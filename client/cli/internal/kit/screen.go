@@ -24,7 +24,7 @@ const (
 
 // SizeOf returns the size of a terminal, and zeros for files and pipes.
 func SizeOf(w io.Writer) (width, height int) {
-	switch w := underlying(w).(type) {
+	switch w := underlyingWriter(w).(type) {
 	case interface{ Size() (int, int) }:
 		return w.Size()
 	case *os.File:

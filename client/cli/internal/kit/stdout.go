@@ -24,7 +24,9 @@ func (o *checkedOutput) Write(p []byte) (int, error) {
 }
 
 // CheckOutput makes [OutputError] work for a command.
-func CheckOutput(cmd *cobra.Command) { cmd.SetOut(&checkedOutput{out: underlying(cmd.OutOrStdout())}) }
+func CheckOutput(cmd *cobra.Command) {
+	cmd.SetOut(&checkedOutput{out: underlyingWriter(cmd.OutOrStdout())})
+}
 
 // OutputError returns an error if something that the command printed to standard output was lost.
 func OutputError(cmd *cobra.Command) error {
@@ -35,8 +37,8 @@ func OutputError(cmd *cobra.Command) error {
 	return fmt.Errorf("the command has done its work, but its output is incomplete: %w", *o.failure.Load())
 }
 
-// underlying returns the file or terminal behind a command's standard output.
-func underlying(w io.Writer) io.Writer {
+// underlyingWriter returns the file or terminal behind a command's standard output.
+func underlyingWriter(w io.Writer) io.Writer {
 	if o, checked := w.(*checkedOutput); checked {
 		return o.out
 	}

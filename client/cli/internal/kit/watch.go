@@ -91,7 +91,7 @@ func (l *Listing) Watchable(a *App, cmd *cobra.Command, run clientFunc) *cobra.C
 		w := l.newWatcher(a, cmd)
 		defer cmd.SetOut(w.out)
 		return l.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			return w.follow(ctx, c, func(f *frame) error {
+			return w.watch(ctx, c, func(f *frame) error {
 				cmd.SetOut(f)
 				return run(ctx, cmd, c, args)
 			})
@@ -116,10 +116,10 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 	return w
 }
 
-// follow calls run after each change, until the context ends or run fails without output. If run fails but has output, as it
+// watch calls run after each change, until the context ends or run fails without output. If run fails but has output, as it
 // does for a cluster without a leader, follow continues. When the context ends, follow returns the error of the last run, if
 // any.
-func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
+func (w *watcher) watch(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
 	for {
@@ -133,7 +133,7 @@ func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame)
 			return err
 		}
 		result = err
-		cost := w.cost(began)
+		cost := w.refreshDuration(began)
 		if err := w.show(f); err != nil {
 			return err
 		}
@@ -150,10 +150,10 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil || overdue
 }
 
-// cost returns how long the last refresh took. The caller scales its delays by the result, so that large lists refresh less
+// refreshDuration returns how long the last refresh took. The caller scales its delays by the result, so that large lists refresh less
 // often. The result is 0 if slowness is not due to the list's size: a request has failed, or the list does not grow with the
 // number of keys.
-func (w *watcher) cost(began time.Time) time.Duration {
+func (w *watcher) refreshDuration(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0
 	}

@@ -30,31 +30,31 @@ type failure struct {
 
 func (f failure) isWithin(d time.Duration) bool { return time.Since(f.At).Abs() < d }
 
-func (s Saved) file(kind string) string { return s.Path + "." + s.Name + "." + kind }
+func (s Saved) failureFile(kind string) string { return s.Path + "." + s.Name + "." + kind }
 
-// remember ignores errors. A file that is missing or torn costs only another attempt.
-func (s Saved) remember(kind, subject string, reason error) {
+// saveFailure ignores errors. A file that is missing or torn costs only another attempt.
+func (s Saved) saveFailure(kind, subject string, reason error) {
 	text, err := json.Marshal(failure{Subject: subject, Reason: reason.Error(), At: time.Now(), Program: s.Program})
 	if err == nil {
-		_ = os.WriteFile(s.file(kind), text, 0o600)
+		_ = os.WriteFile(s.failureFile(kind), text, 0o600)
 	}
 }
 
-func (s Saved) recall(kind string) (f failure, found bool) {
-	text, err := os.ReadFile(s.file(kind))
+func (s Saved) loadFailure(kind string) (f failure, found bool) {
+	text, err := os.ReadFile(s.failureFile(kind))
 	found = err == nil && json.Unmarshal(text, &f) == nil
 	return f, found
 }
 
 // ForgetFailures lets the plugin try everything again. Call it after a sign-in.
 func (s Saved) ForgetFailures() {
-	_ = os.Remove(s.file(signInFailure))
-	_ = os.Remove(s.file(requestFailure))
+	_ = os.Remove(s.failureFile(signInFailure))
+	_ = os.Remove(s.failureFile(requestFailure))
 }
 
 // failedSignIn returns an error if the plugin must not open a browser, because an earlier sign-in has failed.
 func (s Saved) failedSignIn() error {
-	f, found := s.recall(signInFailure)
+	f, found := s.loadFailure(signInFailure)
 	sameProgram := f.Program == s.Program
 	if found && (sameProgram || f.isWithin(signInPause)) {
 		return fmt.Errorf("you are not signed in (%s): run %s", f.Reason, s.LoginCommand())
@@ -64,12 +64,12 @@ func (s Saved) failedSignIn() error {
 
 // RememberFailure records why a credential is unavailable, for [Saved.RecentFailure].
 func (s Saved) RememberFailure(credential string, reason error) {
-	s.remember(requestFailure, credential, reason)
+	s.saveFailure(requestFailure, credential, reason)
 }
 
 // RecentFailure returns why the same program has just failed to get a credential, or "" if it has not.
 func (s Saved) RecentFailure(credential string) string {
-	f, found := s.recall(requestFailure)
+	f, found := s.loadFailure(requestFailure)
 	sameRequest := f.Program == s.Program && f.Subject == credential
 	if found && sameRequest && f.isWithin(credentialPause) {
 		return f.Reason

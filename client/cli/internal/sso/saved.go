@@ -55,7 +55,7 @@ func (s Saved) Read() (contexts.Context, client.Token, error) {
 
 // Renew replaces a session that has ended. Of the processes that do so together, one signs in, and the others share its outcome.
 func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func()) error {
-	lock := flock.New(s.file("sign-in"))
+	lock := flock.New(s.failureFile("sign-in"))
 	defer lock.Close()
 	first, err := lock.TryLock()
 	if err == nil && !first {
@@ -79,7 +79,7 @@ func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (cli
 	token, err := signIn()
 	if err != nil {
 		if ctx.Err() == nil { // After Ctrl-C, the person's next command may open the browser again.
-			s.remember(signInFailure, "", err)
+			s.saveFailure(signInFailure, "", err)
 		}
 		return err
 	}
@@ -89,7 +89,7 @@ func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (cli
 
 // awaitLock has a limit, because the process that holds the lock can be stopped.
 func awaitLock(ctx context.Context, lock *flock.Flock) error {
-	ctx, cancel := context.WithTimeout(ctx, patience+time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, signInTimeout+time.Minute)
 	defer cancel()
 	_, err := lock.TryLockContext(ctx, lockPause)
 	return err

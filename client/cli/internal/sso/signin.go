@@ -21,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// patience is how long a person may take in the browser.
-const patience = 5 * time.Minute
+// signInTimeout is how long a person may take in the browser.
+const signInTimeout = 5 * time.Minute
 
 // ErrNoAnswer means that the browser did not return in time.
 var ErrNoAnswer = errors.New("the sign-in was not confirmed in the browser within five minutes")
@@ -45,7 +45,7 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 		return "", err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, ErrNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(ctx, signInTimeout, ErrNoAnswer)
 	defer cancel()
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp4", fmt.Sprintf("127.0.0.1:%d", b.port))
 	if err != nil {

@@ -47,6 +47,7 @@ func (u *unpacked) has(name string) bool {
 	return isFile || u.folders[name] != nil
 }
 
+// archive is one archive that is being unpacked into memory.
 type archive struct {
 	*finder
 	name    string
@@ -69,13 +70,13 @@ func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 	case runtimeName.MatchString(filepath.Base(one.Name)):
 		return false
 	case startsWith(head, "PK\x03\x04", "PK\x05\x06"):
-		a.unpack(func() error { return a.zip(r) })
+		a.unpack(func() error { return a.unpackZip(r) })
 	case isTar(head):
-		a.unpack(func() error { return a.tar(all) })
+		a.unpack(func() error { return a.unpackTar(all) })
 	case startsWith(head, "\x1f\x8b\x08"):
-		a.unpack(func() error { return a.gzip(all) })
+		a.unpack(func() error { return a.unpackGzip(all) })
 	case startsWith(head, "BZh") && len(head) > 4 && startsWith(head[4:], "1AY&SY"):
-		a.unpack(func() error { return a.stream(bzip2.NewReader(all)) })
+		a.unpack(func() error { return a.unpackStream(bzip2.NewReader(all)) })
 	case startsWith(head, unsupportedSignatures...), archiveName.MatchString(one.Name) && !keyFragments.Match(foldASCII(head)):
 		f.addOther(one.Name, Unavailable, "encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
 	default:
@@ -114,8 +115,8 @@ func (a *archive) path(member string) string {
 	return filepath.Join(a.name, path.Clean("/"+strings.ReplaceAll(member, `\`, "/")))
 }
 
-// admit checks the limits before an entry of this size is read.
-func (a *archive) admit(size int64) error {
+// checkLimits checks the limits before an entry of this size is read.
+func (a *archive) checkLimits(size int64) error {
 	if size < 0 || size > a.limits.unpacked-a.unpacked.size {
 		return archiveError(fmt.Sprintf("archives contain more than %d MiB", a.limits.unpacked>>20))
 	}
@@ -132,7 +133,7 @@ func (a *archive) add(member string, content io.Reader) error {
 		return archiveError("a path in the archive is empty or too long")
 	}
 	data, err := io.ReadAll(io.LimitReader(content, a.limits.unpacked-a.unpacked.size+1))
-	err = errors.Join(err, a.admit(int64(len(data))))
+	err = errors.Join(err, a.checkLimits(int64(len(data))))
 	a.unpacked.size += int64(len(data))
 	a.count++
 	if err != nil {
@@ -160,9 +161,9 @@ func (a *archive) link(member, target string) {
 	a.links = append(a.links, [2]string{member, target})
 }
 
-func (a *archive) zip(r Reader) error {
+func (a *archive) unpackZip(r Reader) error {
 	size, err := r.Seek(0, io.SeekEnd)
-	err = errors.Join(err, a.admit(size))
+	err = errors.Join(err, a.checkLimits(size))
 	if err != nil {
 		return err
 	}
@@ -176,19 +177,19 @@ func (a *archive) zip(r Reader) error {
 			return archiveError("the archive is encrypted")
 		}
 		total += member.FileInfo().Size()
-		if err := a.admit(total); err != nil {
+		if err := a.checkLimits(total); err != nil {
 			return err
 		}
 	}
 	for _, member := range z.File {
-		if err := a.zipMember(member); err != nil {
+		if err := a.unpackZipMember(member); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *archive) zipMember(member *zip.File) error {
+func (a *archive) unpackZipMember(member *zip.File) error {
 	if member.Mode().IsDir() {
 		return nil
 	}
@@ -205,24 +206,24 @@ func (a *archive) zipMember(member *zip.File) error {
 	return err
 }
 
-func (a *archive) gzip(r io.Reader) error {
+func (a *archive) unpackGzip(r io.Reader) error {
 	content, err := gzip.NewReader(r)
 	if err != nil {
 		return err
 	}
-	return a.stream(content)
+	return a.unpackStream(content)
 }
 
-// stream reads decompressed data, which is either a tar archive or a single file.
-func (a *archive) stream(r io.Reader) error {
+// unpackStream reads decompressed data, which is either a tar archive or a single file.
+func (a *archive) unpackStream(r io.Reader) error {
 	content := bufio.NewReader(r)
 	if head, _ := content.Peek(512); isTar(head) {
-		return a.tar(content)
+		return a.unpackTar(content)
 	}
 	return a.add(strings.TrimSuffix(filepath.Base(a.name), filepath.Ext(a.name)), content)
 }
 
-func (a *archive) tar(r io.Reader) error {
+func (a *archive) unpackTar(r io.Reader) error {
 	const block = 512
 	// Limit the size of the whole tar stream, because the limit on file content does not count the tar headers.
 	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked}
@@ -235,7 +236,7 @@ func (a *archive) tar(r io.Reader) error {
 			return nil
 		}
 		if err == nil {
-			err = a.tarMember(header, members)
+			err = a.unpackTarMember(header, members)
 		}
 		if err != nil {
 			return err
@@ -243,8 +244,8 @@ func (a *archive) tar(r io.Reader) error {
 	}
 }
 
-func (a *archive) tarMember(header *tar.Header, content io.Reader) error {
-	if err := a.admit(header.Size); err != nil {
+func (a *archive) unpackTarMember(header *tar.Header, content io.Reader) error {
+	if err := a.checkLimits(header.Size); err != nil {
 		return err
 	}
 	switch header.Typeflag {

@@ -20,9 +20,9 @@ var noKey validator.PublicKey
 // vaults are the Web3Signer key types whose secrets are in a vault or HSM instead of a file.
 var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
 
-// configuration handles objects that describe keys without containing a keystore, such as an entry that says where a key is.
+// recognizeConfiguration handles objects that describe keys without containing a keystore, such as an entry that says where a key is.
 // It reports whether it recognized the object.
-func (d *document) configuration(o object) bool {
+func (d *document) recognizeConfiguration(o object) bool {
 	switch {
 	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
 		d.lighthouse(o)
@@ -37,7 +37,7 @@ func (d *document) configuration(o object) bool {
 		for key, password := range o {
 			d.passwords[publicKey(key)] = d.inline(password)
 		}
-		d.addOther(d.entry(), Harmless, reasonPassword)
+		d.addOther(d.nextEntryName(), Harmless, reasonPassword)
 	default:
 		return false
 	}
@@ -46,7 +46,7 @@ func (d *document) configuration(o object) bool {
 
 func (d *document) remote(key validator.PublicKey) {
 	d.Others = append(d.Others, Other{
-		Name: d.entry(), Kind: Unavailable, PublicKey: key,
+		Name: d.nextEntryName(), Kind: Unavailable, PublicKey: key,
 		Reason: "the key is in a remote signer: import that signer's keystores",
 	})
 }
@@ -58,7 +58,7 @@ func (d *document) lighthouse(o object) {
 		return
 	}
 	d.references = append(d.references, reference{
-		name: d.entry(), file: d.file.Name, publicKey: key,
+		name: d.nextEntryName(), file: d.file.Name, publicKey: key,
 		keystore: o.text("voting_keystore_path"), passwordFile: o.text("voting_keystore_password_path"),
 		passwords: d.inline(o.get("voting_keystore_password")), disabled: strings.EqualFold(o.text("enabled"), "false"),
 	})
@@ -73,7 +73,7 @@ func isWeb3Signer(o object) bool {
 }
 
 func (d *document) web3signer(o object) {
-	name := d.entry()
+	name := d.nextEntryName()
 	kind := o.text("type")
 	switch {
 	case strings.EqualFold(o.text("keyType"), "SECP256K1"):
@@ -98,7 +98,7 @@ func (d *document) clusterLock(o object) {
 			d.shares[publicKey(textOf(share))] = true
 		}
 	}
-	d.addOther(d.entry(), Harmless, "list of distributed validators")
+	d.addOther(d.nextEntryName(), Harmless, "list of distributed validators")
 }
 
 // readNeighbors reads configuration files that are next to the searched path but not part of it. These files can supply

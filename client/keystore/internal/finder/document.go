@@ -40,9 +40,9 @@ func (d *document) read(text []byte) error {
 	return err
 }
 
-// entry counts the next entry of the file and returns its name, such as FILE#2. If the entry is the whole file, the name has
+// nextEntryName counts the next entry of the file and returns its name, such as FILE#2. If the entry is the whole file, the name has
 // no number.
-func (d *document) entry() string {
+func (d *document) nextEntryName() string {
 	d.entries++
 	if d.single {
 		return d.file.Name
@@ -53,7 +53,7 @@ func (d *document) entry() string {
 
 // source returns a Source for the object, and counts the object as the next entry of the file.
 func (d *document) source(o object) Source {
-	name := d.entry()
+	name := d.nextEntryName()
 	if d.single && d.isJSON {
 		return d.file.Source
 	}
@@ -96,27 +96,27 @@ func (d *document) visit(value, password any) {
 
 // visitText refuses a string value that may hide keys. Keystores that it can identify are left to [finder.refuseUnread].
 func (d *document) visitText(text []byte) {
-	var found traces
+	var found keyTraces
 	found.scan(text)
 	d.expect(d.file.Name, found.messages)
 	switch {
 	case found.opaque != "":
-		d.addOther(d.entry(), Unavailable, found.opaque)
+		d.addOther(d.nextEntryName(), Unavailable, found.opaque)
 	case found.marked && len(found.messages) == 0 && keyFragments.Match(foldASCII(text)):
-		d.addOther(d.entry(), Damaged, reasonUnread)
+		d.addOther(d.nextEntryName(), Damaged, reasonUnread)
 	}
 }
 
 // visitEmbedded searches JSON text that is stored inside a string value.
 func (d *document) visitEmbedded(text []byte, password any) {
 	if isHistory(text) {
-		d.Histories = append(d.Histories, inMemory(d.entry(), text))
+		d.Histories = append(d.Histories, inMemory(d.nextEntryName(), text))
 		return
 	}
 	values, err := parseJSON(text)
 	d.visit(values, password)
 	if err != nil && keyFragments.Match(text) {
-		d.addOther(d.entry(), Damaged, err.Error())
+		d.addOther(d.nextEntryName(), Damaged, err.Error())
 	}
 }
 
@@ -147,7 +147,7 @@ func (d *document) expectKeystore(value, password any) {
 	before := d.entries
 	d.visit(value, password)
 	if d.entries == before {
-		d.addOther(d.entry(), Damaged, "the entry is not a keystore")
+		d.addOther(d.nextEntryName(), Damaged, "the entry is not a keystore")
 	}
 }
 
@@ -155,22 +155,22 @@ func (d *document) expectKeystore(value, password any) {
 func (d *document) recognize(o object, password any) bool {
 	switch {
 	case isEncrypted(o):
-		d.encrypted(o, password)
+		d.recognizeEncrypted(o, password)
 	case o.object("metadata").has("interchange_format_version"):
 		d.Histories = append(d.Histories, d.source(o))
 	case o.object("sops").has("mac"), strings.HasSuffix(o.text("kind"), "Secret") && o.has("spec"):
-		d.addOther(d.entry(), Unavailable, reasonEncrypted)
+		d.addOther(d.nextEntryName(), Unavailable, reasonEncrypted)
 	case o.text("kind") == "Secret" && o.has("data", "stringData"):
-		d.secret(o)
+		d.recognizeSecret(o)
 	default:
-		return d.configuration(o)
+		return d.recognizeConfiguration(o)
 	}
 	return true
 }
 
-// secret treats the manifest of a Kubernetes Secret as an archive, with one file for each data entry.
-func (d *document) secret(o object) {
-	a := &archive{finder: d.finder, name: d.entry(), nesting: d.file.nesting + 1}
+// recognizeSecret treats the manifest of a Kubernetes Secret as an archive, with one file for each data entry.
+func (d *document) recognizeSecret(o object) {
+	a := &archive{finder: d.finder, name: d.nextEntryName(), nesting: d.file.nesting + 1}
 	a.unpack(func() error {
 		return errors.Join(a.addSecretField(o, "data"), a.addSecretField(o, "stringData"))
 	})

@@ -20,18 +20,18 @@ func isEncrypted(o object) bool {
 
 func ciphertext(o object) string { return o.object("crypto").object("cipher").text("message") }
 
-func (d *document) encrypted(o object, password any) {
+func (d *document) recognizeEncrypted(o object, password any) {
 	d.noteRead(o)
 	if reason := otherSecret(o, strings.ToLower(filepath.Base(d.file.Name))); reason != "" {
-		d.addOther(d.entry(), Harmless, reason)
+		d.addOther(d.nextEntryName(), Harmless, reason)
 		return
 	}
 	if o.text("version") != "4" {
-		d.addOther(d.entry(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
+		d.addOther(d.nextEntryName(), Damaged, "unsupported keystore: expected version 4 (EIP-2335)")
 		return
 	}
 	if ciphertext(o) == "" {
-		d.addOther(d.entry(), Damaged, "invalid keystore: crypto.cipher.message is missing")
+		d.addOther(d.nextEntryName(), Damaged, "invalid keystore: crypto.cipher.message is missing")
 		return
 	}
 	key := &Key{

@@ -124,7 +124,7 @@ func (f *finder) examine(one file) {
 	case errors.Is(err, fs.ErrNotExist) && !jsonName.MatchString(base):
 		f.addOther(one.Name, Harmless, "deleted during the search")
 	case err != nil:
-		f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+cause(err))
+		f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
 	case bytes.HasPrefix(head, []byte(appleDouble)), strings.HasPrefix(base, "._") && !hasMarker(foldASCII(head)):
 		f.addOther(one.Name, Harmless, "file attributes of macOS")
 	case databaseName.MatchString(base):
@@ -142,7 +142,7 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	folded := foldASCII(head)
 	base := filepath.Base(one.Name)
 	defer clear(folded)
-	var found traces
+	var found keyTraces
 	found.scan(head)
 	defer func() { f.expect(one.Name, found.messages) }()
 	if isHistory(folded) {
@@ -153,7 +153,7 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	isText := !isBinary(folded) && !containsAny(head, zeroPadding)
 	if large && isText && !runtimeName.MatchString(base) {
 		if err := found.scanRest(head, rest, f.limits.unpacked); err != nil {
-			f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+cause(err))
+			f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
 			return
 		}
 	}
@@ -201,8 +201,8 @@ func (f *finder) invalid(one file, folded []byte, err error) {
 		// their protection.
 		f.Histories = append(f.Histories, one.Source)
 	case filepath.Base(one.Name) == definitionsFile:
-		f.addOther(one.Name, Unavailable, cause(err))
+		f.addOther(one.Name, Unavailable, errorWithoutPath(err))
 	default:
-		f.addOther(one.Name, Damaged, cause(err))
+		f.addOther(one.Name, Damaged, errorWithoutPath(err))
 	}
 }

@@ -88,6 +88,7 @@ type Result struct {
 	Others    []Other
 }
 
+// finder is the state of one search for keystores and their passwords.
 type finder struct {
 	Result
 	limits limits

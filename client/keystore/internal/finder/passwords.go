@@ -141,18 +141,18 @@ func (f *finder) ownPasswords(name string, key *Key) []string {
 	own := stem(filepath.Base(name))
 	stems := []string{own, stem(key.PublicKey.String()), strings.Replace(own, "keystore", "password", 1), stem(filepath.Base(folder))}
 	var found []string
-	look := func(folder string) {
+	searchFolder := func(folder string) {
 		for _, s := range stems {
 			for _, base := range f.index(folder).byStem[s] {
 				found = append(found, filepath.Join(folder, base))
 			}
 		}
 	}
-	look(folder)
-	upward := f.upward(folder, 2)
+	searchFolder(folder)
+	upward := f.ancestors(folder, 2)
 	for i, above := range upward {
 		for _, passwords := range f.index(above).folders {
-			look(passwords)
+			searchFolder(passwords)
 			if i > 1 {
 				// Teku's password folder has the same subfolders as its key folder.
 				below, _ := filepath.Rel(upward[i-1], folder)
@@ -170,7 +170,7 @@ func (f *finder) commonPasswords(name string, key *Key) []string {
 		levels = 3
 	}
 	var found []string
-	for _, above := range f.upward(filepath.Dir(name), levels) {
+	for _, above := range f.ancestors(filepath.Dir(name), levels) {
 		index := f.index(above)
 		found = append(found, index.common...)
 		for _, passwords := range index.folders {

@@ -21,6 +21,7 @@ type reference struct {
 	outside bool
 }
 
+// resolver finds the keystores to which the entries of configuration files refer.
 type resolver struct {
 	*finder
 	byPublicKey map[validator.PublicKey][]*Key
@@ -130,7 +131,7 @@ func (r *resolver) locate(configuration, path string, minParts int) (Source, boo
 	if s, ok := r.lookUp(exactPath(configuration, path)); ok {
 		return s, true
 	}
-	folders := r.upward(filepath.Dir(configuration), 1)
+	folders := r.ancestors(filepath.Dir(configuration), 1)
 	for n := min(len(parts), r.limits.depth); n > 0; n-- {
 		end := filepath.Join(parts[len(parts)-n:]...)
 		for _, folder := range folders {

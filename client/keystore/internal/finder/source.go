@@ -97,9 +97,9 @@ func contains(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// upward returns the folder and its ancestors, nearest first. It climbs to the parent of the search root (f.root), or by the
+// ancestors returns the folder and its ancestors, nearest first. It climbs to the parent of the search root (f.root), or by the
 // given number of levels, whichever leads higher.
-func (f *finder) upward(folder string, levels int) []string {
+func (f *finder) ancestors(folder string, levels int) []string {
 	all := []string{folder}
 	for (len(all) <= levels || contains(f.root, folder)) && parent(folder) != folder {
 		folder = parent(folder)

@@ -33,8 +33,8 @@ var (
 	encryptedValues = []string{"enc[aes256_gcm,", "$ansible_vault;", "-----begin age ", "-----begin pgp message"}
 )
 
-// traces are the indications that a text contains keys.
-type traces struct {
+// keyTraces are the indications that a text contains keys.
+type keyTraces struct {
 	// messages identify keystores; see keystoreMessage.
 	messages []string
 	// opaque is the reason to expect keys that cannot be identified, or empty.
@@ -44,7 +44,7 @@ type traces struct {
 }
 
 // scanRest scans what follows the head of a file, with little memory. It fails if that is more than limit bytes.
-func (t *traces) scanRest(head []byte, rest io.Reader, limit int64) error {
+func (t *keyTraces) scanRest(head []byte, rest io.Reader, limit int64) error {
 	window := make([]byte, scanOverlap+headSize)
 	defer clear(window)
 	copy(window, head[len(head)-scanOverlap:])
@@ -62,7 +62,7 @@ func (t *traces) scanRest(head []byte, rest io.Reader, limit int64) error {
 	return fmt.Errorf("more than %d MiB of text, which may contain keys: move it away", limit>>20)
 }
 
-func (t *traces) scan(raw []byte) {
+func (t *keyTraces) scan(raw []byte) {
 	folded := foldASCII(raw)
 	defer clear(folded)
 	t.marked = t.marked || hasMarker(folded)
@@ -84,7 +84,7 @@ func (t *traces) scan(raw []byte) {
 }
 
 // scanEncoded scans a run of base64 characters. Other words can precede the encoded text, so it tries each alignment.
-func (t *traces) scanEncoded(run []byte) {
+func (t *keyTraces) scanEncoded(run []byte) {
 	if startsWith(run, encodedArchives...) {
 		t.opaque = reasonUnread
 	}
@@ -101,7 +101,7 @@ func (t *traces) scanEncoded(run []byte) {
 	}
 }
 
-func (t *traces) addMessages(folded []byte) (found bool) {
+func (t *keyTraces) addMessages(folded []byte) (found bool) {
 	if !containsAny(folded, "checksum", "aes-128-ctr") {
 		return false
 	}

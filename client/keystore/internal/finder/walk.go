@@ -68,7 +68,7 @@ func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) e
 	f.visited[resolved] = true
 	entries, err := f.readFolder(folder)
 	if err != nil {
-		f.addOther(folder, Damaged, "cannot read the folder: "+cause(err))
+		f.addOther(folder, Damaged, "cannot read the folder: "+errorWithoutPath(err))
 	}
 	f.count += len(entries)
 	if err := f.check(ctx); err != nil {
@@ -91,7 +91,7 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	if mode&fs.ModeSymlink != 0 {
 		info, err := os.Stat(name)
 		if err != nil {
-			f.addOther(name, unreadable(name), "cannot follow the link: "+cause(err))
+			f.addOther(name, unreadable(name), "cannot follow the link: "+errorWithoutPath(err))
 			return ""
 		}
 		mode = info.Mode()
@@ -143,8 +143,8 @@ func withoutMountVersions(entries []fs.DirEntry) []fs.DirEntry {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "..") })
 }
 
-// cause is the text of an error without the file's name.
-func cause(err error) string {
+// errorWithoutPath is the text of an error without the file's name.
+func errorWithoutPath(err error) string {
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// habits maps the commands of kubectl and similar programs to ours.
-var habits = map[string]string{
+// kubectlEquivalents maps the commands of kubectl and similar programs to ours.
+var kubectlEquivalents = map[string]string{
 	"logs": "get events", "log": "get events", "activity": "get events",
 	"top": "status", "health": "status", "watch": "status --watch", "ps": "get pods",
 	"validators": "get keys", "validator": "get keys",
@@ -19,11 +19,11 @@ var habits = map[string]string{
 	"api-resources": "get --help", "explain": "get --help",
 }
 
-// suggestForHabits answers a kind without its verb, such as "keysteward pods", and the commands of
+// suggestEquivalents answers a kind without its verb, such as "keysteward pods", and the commands of
 // other programs. Their spelling alone would lead to unrelated commands, such as pools.
-func suggestForHabits(root *cobra.Command) {
-	get := below(root, "get")
-	describe := below(root, "describe")
+func suggestEquivalents(root *cobra.Command) {
+	get := mustFindCommand(root, "get")
+	describe := mustFindCommand(root, "describe")
 	for _, kind := range get.Commands() {
 		if kind.Hidden {
 			continue
@@ -40,7 +40,7 @@ func suggestForHabits(root *cobra.Command) {
 			kit.Suggest(root, word, "get "+plural)
 		}
 	}
-	for word, command := range habits {
+	for word, command := range kubectlEquivalents {
 		kit.Suggest(root, word, command)
 		if kind, isKind := strings.CutPrefix(command, "get "); isKind {
 			kit.Suggest(get, word, kind)
