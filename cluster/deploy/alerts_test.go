@@ -83,29 +83,29 @@ func TestSingleAlertsCanBeTurnedOff(t *testing.T) {
 	require.Contains(t, out, "there is no alert Paused")
 }
 
-// scene is a test case of promtool.
-type scene struct {
-	Name     string        `json:"name"`
-	Interval string        `json:"interval"`
-	Series   []sceneSeries `json:"input_series"`
-	Checks   []sceneCheck  `json:"promql_expr_test"`
+// alertCase is a test case of promtool.
+type alertCase struct {
+	Name     string            `json:"name"`
+	Interval string            `json:"interval"`
+	Series   []alertCaseSeries `json:"input_series"`
+	Checks   []alertCaseCheck  `json:"promql_expr_test"`
 
-	// part is the namespace of the series and checks that are added next. It is empty in a scene with one cluster.
+	// part is the namespace of the series and checks that are added next. It is empty in a case with one cluster.
 	part string
 }
 
-type sceneSeries struct {
+type alertCaseSeries struct {
 	Series string `json:"series"`
 	Values string `json:"values"`
 }
 
-type sceneCheck struct {
-	Expr    string        `json:"expr"`
-	At      string        `json:"eval_time"`
-	Samples []sceneSample `json:"exp_samples"`
+type alertCaseCheck struct {
+	Expr    string            `json:"expr"`
+	At      string            `json:"eval_time"`
+	Samples []alertCaseSample `json:"exp_samples"`
 }
 
-type sceneSample struct {
+type alertCaseSample struct {
 	Labels string `json:"labels"`
 	Value  int    `json:"value"`
 }
@@ -113,23 +113,23 @@ type sceneSample struct {
 // throughout has the value 1 for two hours.
 const throughout = "1x240"
 
-// newScene has one node that is scraped every 30 seconds.
-func newScene(name string) *scene {
-	return (&scene{Name: name, Interval: "30s"}).with("keysteward_leader", "a", "", throughout)
+// newAlertCase has one node that is scraped every 30 seconds.
+func newAlertCase(name string) *alertCase {
+	return (&alertCase{Name: name, Interval: "30s"}).with("keysteward_leader", "a", "", throughout)
 }
 
-func (s *scene) with(metric, pod, labels, values string) *scene {
+func (s *alertCase) with(metric, pod, labels, values string) *alertCase {
 	series := fmt.Sprintf("%s{namespace=%q,pod=%q,%s}", metric, cmp.Or(s.part, namespace), pod, labels)
-	s.Series = append(s.Series, sceneSeries{series, values})
+	s.Series = append(s.Series, alertCaseSeries{series, values})
 	return s
 }
 
-func (s *scene) withItem(pod, code, severity, values string) *scene {
+func (s *alertCase) withItem(pod, code, severity, values string) *alertCase {
 	return s.with("keysteward_attention", pod, fmt.Sprintf("code=%q,severity=%q", code, severity), values)
 }
 
 // withSignatures adds signatures of one message type between any two scrapes. The slow ones take more than a second.
-func (s *scene) withSignatures(messageType string, fast, slow int) *scene {
+func (s *alertCase) withSignatures(messageType string, fast, slow int) *alertCase {
 	for bound, count := range map[string]int{"1": fast, "2.5": fast + slow, "+Inf": fast + slow} {
 		labels := fmt.Sprintf("type=%q,le=%q", messageType, bound)
 		s.with("keysteward_signature_duration_seconds_bucket", "a", labels, fmt.Sprintf("0+%dx240", count))
@@ -138,12 +138,12 @@ func (s *scene) withSignatures(messageType string, fast, slow int) *scene {
 }
 
 // fires requires exactly one alert at this time, with this value of a label. With an empty value it requires that none fires.
-func (s *scene) fires(at, label, value string) *scene {
+func (s *alertCase) fires(at, label, value string) *alertCase {
 	// An alert that has lost its namespace counts for every part.
 	firing := fmt.Sprintf(`ALERTS{alertstate="firing",namespace=~"%s|"}`, cmp.Or(s.part, ".+"))
-	check := sceneCheck{Expr: fmt.Sprintf("count by (%s) (%s)", label, firing), At: at}
+	check := alertCaseCheck{Expr: fmt.Sprintf("count by (%s) (%s)", label, firing), At: at}
 	if value != "" {
-		check.Samples = []sceneSample{{fmt.Sprintf("{%s=%q}", label, value), 1}}
+		check.Samples = []alertCaseSample{{fmt.Sprintf("{%s=%q}", label, value), 1}}
 	}
 	s.Checks = append(s.Checks, check)
 	return s
@@ -170,7 +170,7 @@ var causeOf = map[string]struct{ metric, labels string }{
 func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 	t.Parallel()
 	require.Greater(t, len(attention.All()), 40)
-	s := &scene{Name: "attention items", Interval: "30s"}
+	s := &alertCase{Name: "attention items", Interval: "30s"}
 	for _, k := range attention.All() {
 		code := k.Code()
 		s.part = "item-" + code
@@ -188,54 +188,54 @@ func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 		}
 		s.fires("65m", "alertname", k.Alert())
 	}
-	rules := strings.ReplaceAll(string(sceneRules(t)), `namespace=\"`+namespace+`\"`, `namespace=~\"item-.+\"`)
-	requireScenesWith(t, []byte(rules), []*scene{s})
+	rules := strings.ReplaceAll(string(alertCaseRules(t)), `namespace=\"`+namespace+`\"`, `namespace=~\"item-.+\"`)
+	requireAlertCasesWith(t, []byte(rules), []*alertCase{s})
 }
 
 // These series are written by hand. TestAlertsOfRealNodes uses those of real nodes.
 func TestAlertsFireInPrometheus(t *testing.T) {
 	t.Parallel()
-	scenes := []*scene{
-		newScene("healthy").fires("65m", "alertname", ""),
-		(&scene{Name: "no scrape", Interval: "30s"}).with("keysteward_leader", "a", "", "1x4 stale").
+	scenes := []*alertCase{
+		newAlertCase("healthy").fires("65m", "alertname", ""),
+		(&alertCase{Name: "no scrape", Interval: "30s"}).with("keysteward_leader", "a", "", "1x4 stale").
 			fires("5m", "alertname", "KeystewardScrapeFails"),
-		newScene("one node is cut off").withItem("a", "no-leader", "critical", "0x240").withItem("b", "no-leader", "critical", throughout).
+		newAlertCase("one node is cut off").withItem("a", "no-leader", "critical", "0x240").withItem("b", "no-leader", "critical", throughout).
 			withItem("b", "member-lagging", "warning", throughout).fires("10m", "alertname", ""),
-		newScene("the leader changes").withItem("a", "beacon-node", "warning", "1x9 0x20").
+		newAlertCase("the leader changes").withItem("a", "beacon-node", "warning", "1x9 0x20").
 			withItem("b", "beacon-node", "warning", "0x11 1x8 0x10").
 			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
-		newScene("a certificate ends").with("keysteward_tls_certificate_expiry_timestamp_seconds", "a", "", throughout).
+		newAlertCase("a certificate ends").with("keysteward_tls_certificate_expiry_timestamp_seconds", "a", "", throughout).
 			fires("15m", "alertname", "KeystewardCertificateEnds"),
-		newScene("a proxy reaches no node").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0+1x240").
+		newAlertCase("a proxy reaches no node").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0+1x240").
 			fires("15m", "alertname", "KeystewardProxyUnanswered"),
-		newScene("a proxy loses one request").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0x4 1x236").
+		newAlertCase("a proxy loses one request").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0x4 1x236").
 			fires("12m", "alertname", "").fires("13m", "alertname", ""),
-		newScene("a proxy never becomes ready").with("keysteward_proxy_ready", "p", "", "0x240").
+		newAlertCase("a proxy never becomes ready").with("keysteward_proxy_ready", "p", "", "0x240").
 			fires("30m", "alertname", "").fires("36m", "alertname", "KeystewardProxyNotReady"),
-		newScene("a proxy reaches another cluster").with("keysteward_proxy_clusters", "p", "", "1x40 2x200").
+		newAlertCase("a proxy reaches another cluster").with("keysteward_proxy_clusters", "p", "", "1x40 2x200").
 			fires("9m", "alertname", "").fires("55m", "alertname", "KeystewardProxyClustersDiffer"),
-		newScene("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
+		newAlertCase("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
 			withSignatures("VALIDATOR_REGISTRATION", 500, 500).fires("15m", "alertname", ""),
-		newScene("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).
+		newAlertCase("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).
 			fires("15m", "alertname", "KeystewardSignaturesSlow"),
 	}
-	requireScenes(t, scenes)
+	requireAlertCases(t, scenes)
 }
 
-// requireScenes has promtool evaluate the chart's rules.
-func requireScenes(t *testing.T, scenes []*scene) {
+// requireAlertCases has promtool evaluate the chart's rules.
+func requireAlertCases(t *testing.T, scenes []*alertCase) {
 	t.Helper()
-	requireScenesWith(t, sceneRules(t), scenes)
+	requireAlertCasesWith(t, alertCaseRules(t), scenes)
 }
 
-func sceneRules(t *testing.T) []byte {
+func alertCaseRules(t *testing.T) []byte {
 	t.Helper()
 	_, rules := alertRules(t, "--set", "metrics.alerts.restingLongerThan=1h")
 	return rules
 }
 
-func requireScenesWith(t *testing.T, rules []byte, scenes []*scene) {
+func requireAlertCasesWith(t *testing.T, rules []byte, scenes []*alertCase) {
 	t.Helper()
 	tests, err := json.Marshal(map[string]any{"rule_files": []string{"rules.json"}, "evaluation_interval": "30s", "tests": scenes})
 	require.NoError(t, err)

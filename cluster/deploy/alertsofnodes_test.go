@@ -36,7 +36,7 @@ func TestAlertsOfRealNodes(t *testing.T) {
 	t.Parallel()
 	c := startScrapedCluster(t)
 	c.awaitItems()
-	scenes := []*scene{c.scene("healthy")}
+	scenes := []*alertCase{c.alertCase("healthy")}
 
 	_, err := c.api.CreateToken(t.Context(), client.NewToken(), client.TokenGrant{
 		Name: "validator", Role: wire.TokenRolePod, Namespaces: []string{"default"}, Pod: "validator", MaxKeys: 1,
@@ -44,21 +44,21 @@ func TestAlertsOfRealNodes(t *testing.T) {
 	})
 	require.NoError(t, err)
 	c.awaitItems("token-expiring")
-	scenes = append(scenes, c.scene("a token expires", "KeystewardTokenEnds"))
+	scenes = append(scenes, c.alertCase("a token expires", "KeystewardTokenEnds"))
 
 	c.voteTwice()
 	c.awaitItems("signature-refused", "token-expiring")
-	scenes = append(scenes, c.scene("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
+	scenes = append(scenes, c.alertCase("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
 
 	c.killPool()
 	items := []string{"keys-unserved", "signature-refused", "token-expiring"}
 	alerts := []string{"KeystewardKeysUnserved", "KeystewardTokenEnds", "KeystewardTwoValidators"}
 	c.awaitItems(items...)
-	scenes = append(scenes, c.scene("the pool is killed", alerts...))
+	scenes = append(scenes, c.alertCase("the pool is killed", alerts...))
 
 	c.restartLeader()
 	c.awaitItems(items...)
-	requireScenes(t, append(scenes, c.scene("another node leads", alerts...)))
+	requireAlertCases(t, append(scenes, c.alertCase("another node leads", alerts...)))
 }
 
 // scrapedCluster is a running keysteward-local with a shared pool of three validators.
@@ -216,19 +216,19 @@ func (c *scrapedCluster) awaitItems(codes ...string) {
 	}, 4*patience, 25*tick)
 }
 
-// scene returns a scene with the series that awaitItems saw last, in which exactly these alerts must fire.
-func (c *scrapedCluster) scene(name string, alerts ...string) *scene {
+// alertCase returns a case with the series that awaitItems saw last, in which exactly these alerts must fire.
+func (c *scrapedCluster) alertCase(name string, alerts ...string) *alertCase {
 	c.t.Helper()
-	s := &scene{Name: name, Interval: "5m"}
+	s := &alertCase{Name: name, Interval: "5m"}
 	for id, text := range c.exported {
 		for _, sample := range sampleLine.FindAllStringSubmatch(text, -1) {
 			s.with(sample[1], id, targetLabel.ReplaceAllString(sample[2], `exported_$1="`), sample[3]+"x14")
 		}
 	}
-	check := sceneCheck{Expr: `group by (alertname) (ALERTS{alertstate="firing"})`, At: "65m"}
+	check := alertCaseCheck{Expr: `group by (alertname) (ALERTS{alertstate="firing"})`, At: "65m"}
 	for _, alert := range alerts {
-		check.Samples = append(check.Samples, sceneSample{fmt.Sprintf("{alertname=%q}", alert), 1})
+		check.Samples = append(check.Samples, alertCaseSample{fmt.Sprintf("{alertname=%q}", alert), 1})
 	}
-	s.Checks = []sceneCheck{check}
+	s.Checks = []alertCaseCheck{check}
 	return s
 }

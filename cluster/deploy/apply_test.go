@@ -111,7 +111,7 @@ func TestManifestsOnAnAPIServer(t *testing.T) {
 	out, err = a.kubectl(t, "", "wait", "--for=condition=Established", "--timeout=60s", "crd", "--all")
 	require.NoError(t, err, out)
 
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects, text := rendered(t, values...)

@@ -26,14 +26,14 @@ import (
 // the names in certificates. They run the real helm program and inspect what it renders. They need
 // no Kubernetes cluster: e2e/e2e_test.go installs the chart in one.
 
-// both returns the two sets of chart values for tests.
-func both() map[string][]string {
+// valueSets returns the two sets of chart values for tests.
+func valueSets() map[string][]string {
 	return map[string][]string{"defaults": nil, "everything": {"-f", everything}}
 }
 
 func TestLint(t *testing.T) {
 	t.Parallel()
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			args := append([]string{"lint", "--strict", chart}, values...)
@@ -207,7 +207,7 @@ func TestJobDoesNotCreateSecretsOfTheOperator(t *testing.T) {
 
 func TestStatefulSet(t *testing.T) {
 	t.Parallel()
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects, _ := rendered(t, values...)
@@ -302,7 +302,7 @@ func TestRemoteSignerIsReachable(t *testing.T) {
 
 func TestPermissionsAreMinimal(t *testing.T) {
 	t.Parallel()
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects, _ := rendered(t, values...)

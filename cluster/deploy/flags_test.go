@@ -74,7 +74,7 @@ func requireFlags(t *testing.T, objects []unstructured.Unstructured) {
 
 func TestEveryFlagOfTheChartExists(t *testing.T) {
 	t.Parallel()
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects, _ := rendered(t, values...)

@@ -49,11 +49,11 @@ func TestOwnMachinesFromNothingToAlerts(t *testing.T) {
 	killSecond()
 	killThird()
 	alone := m.awaitMetrics(`keysteward_attention\{code="no-leader".*\} 1`, nil, "n1")
-	alone.Checks = []sceneCheck{{
-		Expr: `count(ALERTS{alertstate="firing",alertname="KeystewardNoLeader"})`, At: "1m", Samples: []sceneSample{{"{}", 1}},
+	alone.Checks = []alertCaseCheck{{
+		Expr: `count(ALERTS{alertstate="firing",alertname="KeystewardNoLeader"})`, At: "1m", Samples: []alertCaseSample{{"{}", 1}},
 	}}
-	nobody := &scene{Name: "no node", Interval: "5m"}
-	requireScenesWith(t, plainRules(t), []*scene{
+	nobody := &alertCase{Name: "no node", Interval: "5m"}
+	requireAlertCasesWith(t, plainRules(t), []*alertCase{
 		healthy.fires("16m", "alertname", ""), alone, nobody.fires("2m", "alertname", "KeystewardScrapeFails"),
 	})
 }
@@ -152,11 +152,11 @@ func (m *machines) startNode(name, command string) (kill func()) {
 }
 
 // awaitMetrics scrapes nodes with the files of Prometheus until their metrics match wanted, but not unwanted, which may be nil.
-// In the returned scene they export these values for 20 minutes.
-func (m *machines) awaitMetrics(wanted string, unwanted *regexp.Regexp, nodes ...string) *scene {
+// In the returned case they export these values for 20 minutes.
+func (m *machines) awaitMetrics(wanted string, unwanted *regexp.Regexp, nodes ...string) *alertCase {
 	m.t.Helper()
 	const scrape = "cd monitoring; curl -sSf --cacert keysteward-ca.crt --cert prometheus.crt --key prometheus.key "
-	s := &scene{Name: strings.Join(nodes, " "), Interval: "5m"}
+	s := &alertCase{Name: strings.Join(nodes, " "), Interval: "5m"}
 	require.EventuallyWithT(m.t, func(ct *assert.CollectT) {
 		s.Series = nil
 		found := false
@@ -168,7 +168,7 @@ func (m *machines) awaitMetrics(wanted string, unwanted *regexp.Regexp, nodes ..
 			}
 			for _, sample := range sampleLine.FindAllStringSubmatch(text, -1) {
 				series := fmt.Sprintf(`%s{job="any",instance=%q,%s}`, sample[1], name, sample[2])
-				s.Series = append(s.Series, sceneSeries{series, sample[3] + "x4"})
+				s.Series = append(s.Series, alertCaseSeries{series, sample[3] + "x4"})
 			}
 		}
 		require.True(ct, found, "no node exports %s", wanted)

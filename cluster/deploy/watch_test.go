@@ -120,7 +120,7 @@ func TestDashboardUsesExistingMetrics(t *testing.T) {
 // The dashboard is off by default. Its ConfigMap has Grafana's sidecar label and the unchanged file.
 func TestDashboardConfigMap(t *testing.T) {
 	t.Parallel()
-	for name, values := range both() {
+	for name, values := range valueSets() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects, _ := rendered(t, values...)

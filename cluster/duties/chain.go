@@ -36,25 +36,25 @@ func (c Chain) AttestationSince(source, slot int64, variant byte) []byte {
 	target := slot / c.SlotsPerEpoch
 	return fmt.Appendf(nil, `{"type":"ATTESTATION",%s,"attestation":{"slot":"%d","index":"0","beacon_block_root":"%s",`+
 		`"source":{"epoch":"%d","root":"%s"},"target":{"epoch":"%d","root":"%s"}}}`,
-		c.fork(), slot, root("block", slot, variant), source, root("epoch", source, 0), target, root("epoch", target, 0))
+		c.forkInfoJSON(), slot, fakeRoot("block", slot, variant), source, fakeRoot("epoch", source, 0), target, fakeRoot("epoch", target, 0))
 }
 
 // Block is the request to sign a block.
 func (c Chain) Block(slot int64, variant byte) []byte {
 	return fmt.Appendf(nil, `{"type":"BLOCK_V2",%s,"beacon_block":{"version":"ELECTRA","block_header":{"slot":"%d","proposer_index":"1",`+
 		`"parent_root":"%s","state_root":"%s","body_root":"%s"}}}`,
-		c.fork(), slot, root("block", slot-1, 0), root("state", slot, variant), root("body", slot, variant))
+		c.forkInfoJSON(), slot, fakeRoot("block", slot-1, 0), fakeRoot("state", slot, variant), fakeRoot("body", slot, variant))
 }
 
 // SyncMessage is the request to sign a sync committee message, which cannot be slashed.
 func (c Chain) SyncMessage(slot int64) []byte {
 	return fmt.Appendf(nil, `{"type":"SYNC_COMMITTEE_MESSAGE",%s,"sync_committee_message":{"beacon_block_root":"%s","slot":"%d"}}`,
-		c.fork(), root("block", slot, 0), slot)
+		c.forkInfoJSON(), fakeRoot("block", slot, 0), slot)
 }
 
 // SelectionProof returns the request to sign a selection proof. That signature determines whether a validator aggregates in a slot.
 func (c Chain) SelectionProof(slot int64) []byte {
-	return fmt.Appendf(nil, `{"type":"AGGREGATION_SLOT",%s,"aggregation_slot":{"slot":"%d"}}`, c.fork(), slot)
+	return fmt.Appendf(nil, `{"type":"AGGREGATION_SLOT",%s,"aggregation_slot":{"slot":"%d"}}`, c.forkInfoJSON(), slot)
 }
 
 // Registration is the request to register a validator with builders.
@@ -63,12 +63,12 @@ func Registration(pubkey, feeRecipient string) []byte {
 		`{"fee_recipient":"%s","gas_limit":"60000000","timestamp":"1700000000","pubkey":"%s"}}`, feeRecipient, pubkey)
 }
 
-func (c Chain) fork() string {
+func (c Chain) forkInfoJSON() string {
 	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
 		c.GenesisValidatorsRoot + `"}`
 }
 
-func root(what string, number int64, variant byte) string {
+func fakeRoot(what string, number int64, variant byte) string {
 	b := binary.BigEndian.AppendUint64([]byte(what), uint64(number)) //nolint:gosec // only hashed
 	sum := sha256.Sum256(append(b, variant))
 	return "0x" + hex.EncodeToString(sum[:])

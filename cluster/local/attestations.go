@@ -17,15 +17,15 @@ import (
 // A validator that does not recover does not fail the start: `keysteward status` reports it.
 func (l *launcher) awaitAttestations(ctx context.Context) error {
 	const patienceInEpochs = 4
-	chain := l.site.beacon()
+	chain := l.config.beacon()
 	limited, cancel := context.WithTimeout(ctx, patienceInEpochs*time.Duration(chain.SlotsPerEpoch*chain.SecondsPerSlot)*time.Second)
 	defer cancel()
 	err := await.Poll(limited, func() (bool, error) { return l.allKeysHadADuty(), nil })
-	for i := 0; err == nil && i < len(l.site.ports.API); i++ {
+	for i := 0; err == nil && i < len(l.config.ports.API); i++ {
 		err = l.awaitNoMissedDuties(limited, i)
 	}
 	if err != nil && ctx.Err() == nil {
-		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n", l.folder.in("validators"))
+		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n", l.folder.pathTo("validators"))
 	}
 	return context.Cause(ctx)
 }
@@ -34,7 +34,7 @@ func (l *launcher) awaitAttestations(ctx context.Context) error {
 func (l *launcher) allKeysHadADuty() bool {
 	for name, before := range l.dutiesBefore {
 		log, _ := os.ReadFile(l.validatorLog(name))
-		if countDuties(log) < before+validatorKeys {
+		if countDuties(log) < before+keysPerValidator {
 			return false
 		}
 	}
@@ -46,7 +46,7 @@ func countDuties(log []byte) int { return bytes.Count(log, []byte("\nslot ")) }
 
 // awaitNoMissedDuties waits until node i reports no missed duties of an example validator.
 func (l *launcher) awaitNoMissedDuties(ctx context.Context, i int) error {
-	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURL(i))
+	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURL(i))
 	if err != nil {
 		return err
 	}

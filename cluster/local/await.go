@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	startTime = 60 * time.Second
-	pollTime  = 50 * time.Millisecond
+	startTimeout = 60 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
 // ErrNode means that a node has failed. Errors that wrap it include the last lines of the node's log.
 var ErrNode = errors.New("node failed")
 
 // newClient returns an API client with short timeouts.
-func (s *site) newClient(token string, servers ...string) (*client.Client, error) {
+func (cfg *clusterConfig) newClient(token string, servers ...string) (*client.Client, error) {
 	c, err := client.New(client.Config{
-		Servers: servers, TokenFile: token, CAFile: s.tls.ca(), UserAgent: "keysteward-local",
-		RequestTimeout: 5 * time.Second, RetryFor: time.Second, BackoffMax: pollTime, BackoffMin: pollTime,
+		Servers: servers, TokenFile: token, CAFile: cfg.tls.ca(), UserAgent: "keysteward-local",
+		RequestTimeout: 5 * time.Second, RetryFor: time.Second, BackoffMax: pollInterval, BackoffMin: pollInterval,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -36,9 +36,9 @@ func (s *site) newClient(token string, servers ...string) (*client.Client, error
 // awaitReady waits until all nodes are ready. If one stops or is not ready in time, the error wraps
 // ErrNode.
 func awaitReady(ctx context.Context, v *supervisor) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startTime, ErrNode)
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, ErrNode)
 	defer cancel()
-	for i := range v.site.ports.API {
+	for i := range v.config.ports.API {
 		if err := awaitNode(ctx, v, i); err != nil {
 			return err
 		}
@@ -47,14 +47,14 @@ func awaitReady(ctx context.Context, v *supervisor) error {
 }
 
 func awaitNode(ctx context.Context, v *supervisor, i int) error {
-	c, err := v.site.newClient("", v.site.apiURL(i))
+	c, err := v.config.newClient("", v.config.apiURL(i))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	reason := "does not answer"
 	err = await.Poll(ctx, func() (bool, error) {
-		if dead := v.dead(); dead >= 0 {
+		if dead := v.firstStopped(); dead >= 0 {
 			reason = v.process(dead).outcome()
 			i = dead
 			return false, ErrNode
@@ -67,7 +67,7 @@ func awaitNode(ctx context.Context, v *supervisor, i int) error {
 		return readiness.Ready, nil
 	})
 	if errors.Is(err, ErrNode) {
-		return fmt.Errorf("%w: %s: %s. End of %s:\n%s", ErrNode, nodeName(i), reason, v.site.log(i), LogTail(v.site.log(i)))
+		return fmt.Errorf("%w: %s: %s. End of %s:\n%s", ErrNode, nodeName(i), reason, v.config.logPath(i), LogTail(v.config.logPath(i)))
 	}
 	return err
 }
@@ -84,19 +84,19 @@ func whyNotReady(r wire.Readiness) string {
 
 // awaitMembers waits until the cluster has a leader, knows the API addresses of all members, and has a feature level. A
 // new cluster gets its feature level once its members know each other's versions.
-func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
+func awaitMembers(ctx context.Context, cfg *clusterConfig) (wire.Cluster, error) {
 	var cluster wire.Cluster
-	c, err := s.newClient(s.tokens.Viewer, s.apiURLs()...)
+	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)
 	if err != nil {
 		return cluster, err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var last error
 	err = await.Poll(ctx, func() (bool, error) {
 		cluster, last = c.Cluster(ctx)
-		return last == nil && complete(cluster, s) && cluster.FeatureLevel > 0, nil
+		return last == nil && hasLeaderAndAllMembers(cluster, cfg) && cluster.FeatureLevel > 0, nil
 	})
 	if err != nil {
 		return cluster, fmt.Errorf("members are missing: %w", errors.Join(err, last))
@@ -106,9 +106,9 @@ func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
 
 // awaitReports waits until `keysteward status` shows all members as reachable. A node that starts first finds the others down,
 // and asks them again only after two seconds. The nodes are ready, so an error or an older version ends the wait.
-func awaitReports(ctx context.Context, s *site) error {
+func awaitReports(ctx context.Context, cfg *clusterConfig) error {
 	const patience = 5 * time.Second
-	c, err := s.newClient(s.tokens.Viewer, s.apiURLs()...)
+	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)
 	if err != nil {
 		return err
 	}
@@ -123,19 +123,19 @@ func awaitReports(ctx context.Context, s *site) error {
 	return nil
 }
 
-func complete(c wire.Cluster, s *site) bool {
-	for i := range s.ports.Raft {
-		if n := member(c, s, i); n == nil || n.API != s.apiURL(i) {
+func hasLeaderAndAllMembers(c wire.Cluster, cfg *clusterConfig) bool {
+	for i := range cfg.ports.Raft {
+		if n := findMember(c, cfg, i); n == nil || n.API != cfg.apiURL(i) {
 			return false
 		}
 	}
 	return c.Leader != ""
 }
 
-// member finds a node by its Raft address, which never changes.
-func member(c wire.Cluster, s *site, i int) *wire.Node {
+// findMember finds a node by its Raft address, which never changes.
+func findMember(c wire.Cluster, cfg *clusterConfig, i int) *wire.Node {
 	for j := range c.Nodes {
-		if c.Nodes[j].Raft == address(s.ports.Raft[i]) {
+		if c.Nodes[j].Raft == loopbackAddress(cfg.ports.Raft[i]) {
 			return &c.Nodes[j]
 		}
 	}

@@ -11,8 +11,8 @@ import (
 type certificates struct{ folder string }
 
 // openCertificates creates missing CAs, and new certificates for all nodes.
-func openCertificates(f *folder, nodes int) (certificates, error) {
-	c := certificates{folder: f.in("tls")}
+func openCertificates(f *dataFolder, nodes int) (certificates, error) {
+	c := certificates{folder: f.pathTo("tls")}
 	authorities, err := pki.InitFolder(c.folder, nil, pki.AuthorityLifetime, time.Now())
 	if err != nil {
 		return c, fmt.Errorf("certificates: %w", err)

@@ -50,7 +50,7 @@ func runChain(ctx context.Context, dir, listen string, out, log io.Writer, signa
 	if err := os.MkdirAll(dir, folderMode); err != nil {
 		return fmt.Errorf("--dir: %w", err)
 	}
-	account, err := openFunding(&folder{path: dir}, "funding")
+	account, err := openFunding(&dataFolder{path: dir}, "funding")
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func runChain(ctx context.Context, dir, listen string, out, log io.Writer, signa
 }
 
 // chartValues returns values of the Helm chart for this chain.
-func chartValues(chain *devchain.Chain, account funding) []byte {
+func chartValues(chain *devchain.Chain, account fundingAccount) []byte {
 	return fmt.Appendf(nil, `# For a development chain: helm install … -f this file
 network:
   name: custom

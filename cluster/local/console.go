@@ -59,8 +59,8 @@ func (c *console) breakLine() {
 func (c *console) lines() *lineWriter { return &lineWriter{console: c} }
 
 type lineWriter struct {
-	console *console
-	rest    []byte
+	console     *console
+	partialLine []byte
 }
 
 // Write implements io.Writer.
@@ -70,15 +70,15 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 			w.flush()
 			continue
 		}
-		w.rest = append(w.rest, b)
+		w.partialLine = append(w.partialLine, b)
 	}
 	return len(p), nil
 }
 
 // flush prints an unfinished line.
 func (w *lineWriter) flush() {
-	if len(w.rest) > 0 {
-		w.console.printf("  %s\n", w.rest)
+	if len(w.partialLine) > 0 {
+		w.console.printf("  %s\n", w.partialLine)
 	}
-	w.rest = w.rest[:0]
+	w.partialLine = w.partialLine[:0]
 }

@@ -16,8 +16,8 @@ type savedContext struct {
 	note string
 }
 
-// nextNote continues a note on the next line of the summary's table.
-const nextNote = "\n               "
+// noteLineBreak continues a note on the next line of the summary's table.
+const noteLineBreak = "\n               "
 
 // saveContext saves the cluster's addresses and token file as the CLI context that --context names. A failure is only noted
 // in the summary, because the cluster works without a context.
@@ -26,7 +26,7 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 		return savedContext{}
 	}
 	return saveContext(ctx, contexts.Path(os.LookupEnv), contexts.Context{
-		Name: l.options.Context, Servers: l.site.apiURLs(), CAFile: l.site.tls.ca(), TokenFile: l.site.tokens.Admin, LocalDir: l.folder.path,
+		Name: l.options.Context, Servers: l.config.apiURLs(), CAFile: l.config.tls.ca(), TokenFile: l.config.tokens.Admin, LocalDir: l.folder.path,
 	})
 }
 
@@ -37,22 +37,22 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {
 		old, replaces := f.Get(c.Name)
 		if replaces && old.LocalDir == "" {
-			return errors.New("another cluster has this name." + nextNote + "WARNING: commands with --context " + c.Name + " go to that cluster." +
-				nextNote + "Choose another name: --context NAME, with --quickstart for the examples")
+			return errors.New("another cluster has this name." + noteLineBreak + "WARNING: commands with --context " + c.Name + " go to that cluster." +
+				noteLineBreak + "Choose another name: --context NAME, with --quickstart for the examples")
 		}
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
 			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.%sTo switch: keysteward context use %[1]s",
-				c.Name, f.Current, nextNote)
+				c.Name, f.Current, noteLineBreak)
 		} else {
 			note = c.Name + ", now the current one in " + path
 			if found && current.Name != c.Name {
-				note += nextNote + "To switch back: keysteward context use " + current.Name
+				note += noteLineBreak + "To switch back: keysteward context use " + current.Name
 			}
 			f.Current = c.Name
 		}
 		if replaces && old.LocalDir != c.LocalDir {
-			note += nextNote + "It no longer leads to the development cluster in " + old.LocalDir + "."
+			note += noteLineBreak + "It no longer leads to the development cluster in " + old.LocalDir + "."
 		}
 		return nil
 	})

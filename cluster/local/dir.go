@@ -22,13 +22,13 @@ const (
 	lockFile     = "lock"
 )
 
-// folder is a data folder, locked until it is closed.
-type folder struct {
-	path   string
-	lock   *os.File
-	saved  savedSettings
-	fresh  bool
-	claims claims
+// dataFolder is a data folder, locked until it is closed.
+type dataFolder struct {
+	path         string
+	lock         *os.File
+	saved        savedSettings
+	isNew        bool
+	reservations portReservations
 }
 
 // savedSettings are the settings that are stored in the data folder for the next start.
@@ -48,13 +48,13 @@ const settingsVersion = 1
 
 // openFolder creates the folder if necessary, and locks it. Errors wrap ErrForeignDir and
 // ErrDirInUse.
-func openFolder(path string) (*folder, error) {
+func openFolder(path string) (*dataFolder, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
-	f := &folder{path: path}
-	if err := f.recognize(); err != nil {
+	f := &dataFolder{path: path}
+	if err := f.readSettings(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, folderMode); err != nil {
@@ -63,7 +63,7 @@ func openFolder(path string) (*folder, error) {
 	if err := os.Chmod(path, folderMode); err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
-	f.lock, err = os.OpenFile(f.in(lockFile), os.O_CREATE|os.O_RDWR, secretMode)
+	f.lock, err = os.OpenFile(f.pathTo(lockFile), os.O_CREATE|os.O_RDWR, secretMode)
 	if err != nil {
 		return nil, fmt.Errorf("--dir: %w", err)
 	}
@@ -72,34 +72,34 @@ func openFolder(path string) (*folder, error) {
 		return nil, fmt.Errorf("--dir %s: %w", path, ErrDirInUse)
 	}
 	// Read the settings again, because another launcher may have changed the folder before the lock was taken.
-	if err := f.recognize(); err != nil {
+	if err := f.readSettings(); err != nil {
 		_ = f.lock.Close()
 		return nil, err
 	}
 	return f, nil
 }
 
-// recognize reads the settings that an earlier start has left in the folder. A folder without such settings must be empty.
-func (f *folder) recognize() error {
-	raw, err := os.ReadFile(f.in(settingsFile))
+// readSettings reads the settings that an earlier start has left in the folder. A folder without such settings must be empty.
+func (f *dataFolder) readSettings() error {
+	raw, err := os.ReadFile(f.pathTo(settingsFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		f.fresh = true
+		f.isNew = true
 		return f.checkEmpty()
 	}
 	if err != nil {
 		return fmt.Errorf("--dir: %w", err)
 	}
-	f.fresh = false
+	f.isNew = false
 	if err := json.Unmarshal(raw, &f.saved); err != nil {
 		return fmt.Errorf("--dir %s: cannot read %s: %w: %w", f.path, settingsFile, ErrForeignDir, err)
 	}
-	if f.saved.Version != settingsVersion || !f.saved.Ports.fit(f.saved.Nodes) {
+	if f.saved.Version != settingsVersion || !f.saved.Ports.matchNodeCount(f.saved.Nodes) {
 		return fmt.Errorf("--dir %s: %s has another version: %w", f.path, settingsFile, ErrForeignDir)
 	}
 	return nil
 }
 
-func (f *folder) checkEmpty() error {
+func (f *dataFolder) checkEmpty() error {
 	entries, err := os.ReadDir(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -116,21 +116,21 @@ func (f *folder) checkEmpty() error {
 	return nil
 }
 
-func (f *folder) save(m savedSettings) error {
+func (f *dataFolder) save(m savedSettings) error {
 	m.Version = settingsVersion
 	raw, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", settingsFile, err)
 	}
 	f.saved = m
-	return writeFile(f.in(settingsFile), append(raw, '\n'))
+	return writeFile(f.pathTo(settingsFile), append(raw, '\n'))
 }
 
-func (f *folder) nodes(wanted int) (int, error) {
+func (f *dataFolder) nodeCount(wanted int) (int, error) {
 	switch {
-	case f.fresh && wanted == 0:
+	case f.isNew && wanted == 0:
 		return DefaultNodes, nil
-	case f.fresh || wanted == f.saved.Nodes:
+	case f.isNew || wanted == f.saved.Nodes:
 		return wanted, nil
 	case wanted == 0:
 		return f.saved.Nodes, nil
@@ -139,13 +139,13 @@ func (f *folder) nodes(wanted int) (int, error) {
 		ErrUsage, wanted, f.path, f.saved.Nodes)
 }
 
-func (f *folder) in(elements ...string) string {
+func (f *dataFolder) pathTo(elements ...string) string {
 	return filepath.Join(append([]string{f.path}, elements...)...)
 }
 
 // close releases the folder and its ports.
-func (f *folder) close() error {
-	f.claims.release()
+func (f *dataFolder) close() error {
+	f.reservations.release()
 	// Closing is not enough: a child process that is just starting shares the lock until it calls exec.
 	unlocking := unix.Flock(int(f.lock.Fd()), unix.LOCK_UN)
 	if err := errors.Join(unlocking, f.lock.Close()); err != nil {

@@ -13,7 +13,7 @@ func TestFolderIsCreatedAndReopened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "deep", "folder")
 	f, err := openFolder(path)
 	require.NoError(t, err)
-	require.True(t, f.fresh)
+	require.True(t, f.isNew)
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
@@ -24,7 +24,7 @@ func TestFolderIsCreatedAndReopened(t *testing.T) {
 
 	again, err := openFolder(path)
 	require.NoError(t, err)
-	require.False(t, again.fresh)
+	require.False(t, again.isNew)
 	want.Version = settingsVersion
 	require.Equal(t, want, again.saved)
 	require.NoError(t, again.close())
@@ -96,17 +96,17 @@ func TestFolderIsUsableAfterAKilledStart(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(path, settingsFile+".new"), []byte(`{"ver`), 0o600))
 	f, err := openFolder(path)
 	require.NoError(t, err)
-	require.True(t, f.fresh)
+	require.True(t, f.isNew)
 	require.NoError(t, f.save(savedSettings{}))
 	require.NoError(t, f.close())
 }
 
 func TestNumberOfNodes(t *testing.T) {
 	t.Parallel()
-	fresh := &folder{fresh: true}
-	used := &folder{saved: savedSettings{Nodes: 5}}
+	fresh := &dataFolder{isNew: true}
+	used := &dataFolder{saved: savedSettings{Nodes: 5}}
 	for name, c := range map[string]struct {
-		folder       *folder
+		folder       *dataFolder
 		wanted, have int
 		fails        bool
 	}{
@@ -118,7 +118,7 @@ func TestNumberOfNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			have, err := c.folder.nodes(c.wanted)
+			have, err := c.folder.nodeCount(c.wanted)
 			if c.fails {
 				require.ErrorIs(t, err, ErrUsage)
 				require.ErrorContains(t, err, "was created with 5")

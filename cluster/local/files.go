@@ -26,9 +26,9 @@ func writeFile(path string, content []byte) error {
 	return nil
 }
 
-// keepFile returns the trimmed content of the file at path. If the file is missing, keepFile calls create to get the
+// readOrCreateFile returns the trimmed content of the file at path. If the file is missing, readOrCreateFile calls create to get the
 // content, and writes it to a new file with mode 0600.
-func keepFile(path string, create func() (string, error)) (string, error) {
+func readOrCreateFile(path string, create func() (string, error)) (string, error) {
 	content, err := os.ReadFile(path)
 	if err == nil {
 		return strings.TrimSpace(string(content)), nil

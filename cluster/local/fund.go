@@ -23,7 +23,7 @@ import (
 
 const (
 	faucetFolder = "faucet"
-	fundTime     = time.Minute
+	fundTimeout  = time.Minute
 )
 
 func fundCommand() *cobra.Command {
@@ -39,7 +39,7 @@ func fundCommand() *cobra.Command {
 			if eth == 0 || eth > maxFundingETH {
 				return fmt.Errorf("%w: --eth %d: expected 1 to %d", ErrUsage, eth, uint64(maxFundingETH))
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), fundTime)
+			ctx, cancel := context.WithTimeout(cmd.Context(), fundTimeout)
 			defer cancel()
 			balance, to, err := fund(ctx, chosenDir(cmd.Flags(), dir), eth)
 			if err != nil {
@@ -81,7 +81,7 @@ func fund(ctx context.Context, dir string, eth uint64) (balance string, to commo
 }
 
 func openFaucet(dir string) (*keystore.Key, error) {
-	account := fundingIn(filepath.Join(dir, faucetFolder))
+	account := fundingAccountIn(filepath.Join(dir, faucetFolder))
 	raw, err := os.ReadFile(account.Keystore)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: the funding account in %s started with plenty; only clusters created with --%s need this command",

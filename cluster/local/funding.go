@@ -14,8 +14,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// funding has the address of the funding account, and the paths of the files with which the nodes open it.
-type funding struct {
+// fundingAccount has the address of the funding account, and the paths of the files with which the nodes open it.
+type fundingAccount struct {
 	// Keystore is the path of a go-ethereum keystore file.
 	Keystore string
 	// Password is the path of the file with its password.
@@ -24,9 +24,9 @@ type funding struct {
 }
 
 // openFunding opens the account in a subfolder, or creates it.
-func openFunding(f *folder, name string) (funding, error) {
-	account := fundingIn(f.in(name))
-	password, err := keepFile(account.Password, randomHex)
+func openFunding(f *dataFolder, name string) (fundingAccount, error) {
+	account := fundingAccountIn(f.pathTo(name))
+	password, err := readOrCreateFile(account.Password, randomHex)
 	if err != nil {
 		return account, fmt.Errorf("funding account: %w", err)
 	}
@@ -47,12 +47,12 @@ func openFunding(f *folder, name string) (funding, error) {
 	return account, nil
 }
 
-func fundingIn(dir string) funding {
-	return funding{Keystore: filepath.Join(dir, "keystore.json"), Password: filepath.Join(dir, "password")}
+func fundingAccountIn(dir string) fundingAccount {
+	return fundingAccount{Keystore: filepath.Join(dir, "keystore.json"), Password: filepath.Join(dir, "password")}
 }
 
 // create generates the account. It uses scrypt's light parameters, because every node decrypts the keystore at each start.
-func (a *funding) create(password string) error {
+func (a *fundingAccount) create(password string) error {
 	secret, err := crypto.GenerateKey()
 	if err != nil {
 		return fmt.Errorf("funding account: %w", err)

@@ -23,10 +23,10 @@ type Kubernetes struct {
 // StartKubernetes starts a control plane in the new folder dir; script is the path of scripts/kubernetes. The first start
 // on a machine compiles Kubernetes, which takes minutes. The caller must close the result.
 func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, error) {
-	var reserved claims
+	var reserved portReservations
 	defer reserved.release()
-	c := chooser{claims: &reserved}
-	port, err := c.pick(ctx, "Kubernetes port", 1)
+	c := portChooser{reservations: &reserved}
+	port, err := c.pickFree(ctx, "Kubernetes port", 1)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ type Settings struct {
 	KEK string
 	// Seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key file at KEK.
 	Seals func(i int) []string
-	// Founders lists the nodes that bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
+	// Founders lists the initial members, which bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
 	Founders []string
 	// Flags, if set, returns additional flags for node i. They override the flags that the launcher sets.
 	Flags func(i int) []string
@@ -27,14 +27,14 @@ type Settings struct {
 	Env []string
 }
 
-// site has the configuration of all nodes of the local cluster.
-type site struct {
+// clusterConfig has the configuration of all nodes of the local cluster.
+type clusterConfig struct {
 	Settings
-	folder  *folder
+	folder  *dataFolder
 	ports   ports
-	funding funding
+	funding fundingAccount
 	// faucet is the account from which the command "fund" pays. It is unset unless the funding account has a limited balance.
-	faucet funding
+	faucet fundingAccount
 	tokens tokens
 	tls    certificates
 	chain  ClusterChain
@@ -42,80 +42,84 @@ type site struct {
 	withoutSigner bool
 }
 
-func (s *site) apiURL(i int) string { return s.tls.scheme() + "://" + address(s.ports.API[i]) }
+func (cfg *clusterConfig) apiURL(i int) string {
+	return cfg.tls.scheme() + "://" + loopbackAddress(cfg.ports.API[i])
+}
 
-func (s *site) signerURL(i int) string { return s.tls.scheme() + "://" + address(s.ports.Signer[i]) }
+func (cfg *clusterConfig) signerURL(i int) string {
+	return cfg.tls.scheme() + "://" + loopbackAddress(cfg.ports.Signer[i])
+}
 
-func (s *site) apiURLs() []string {
-	list := make([]string, len(s.ports.API))
+func (cfg *clusterConfig) apiURLs() []string {
+	list := make([]string, len(cfg.ports.API))
 	for i := range list {
-		list[i] = s.apiURL(i)
+		list[i] = cfg.apiURL(i)
 	}
 	return list
 }
 
-func (s *site) peers() string {
-	if len(s.Founders) > 0 {
-		return strings.Join(s.Founders, ",")
+func (cfg *clusterConfig) peersFlag() string {
+	if len(cfg.Founders) > 0 {
+		return strings.Join(cfg.Founders, ",")
 	}
-	list := make([]string, len(s.ports.Raft))
-	for i, port := range s.ports.Raft {
-		list[i] = nodeName(i) + "=" + address(port)
+	list := make([]string, len(cfg.ports.Raft))
+	for i, port := range cfg.ports.Raft {
+		list[i] = nodeName(i) + "=" + loopbackAddress(port)
 	}
 	return strings.Join(list, ",")
 }
 
-func (s *site) dataDir(i int) string { return s.folder.in(nodeName(i), "data") }
+func (cfg *clusterConfig) dataDir(i int) string { return cfg.folder.pathTo(nodeName(i), "data") }
 
-func (s *site) log(i int) string { return s.folder.in(nodeName(i), "log") }
+func (cfg *clusterConfig) logPath(i int) string { return cfg.folder.pathTo(nodeName(i), "log") }
 
-func (s *site) serverArgs(i int) []string {
-	raft := address(s.ports.Raft[i])
+func (cfg *clusterConfig) serverArgs(i int) []string {
+	raft := loopbackAddress(cfg.ports.Raft[i])
 	args := []string{
 		"server",
 		"--name", nodeName(i),
-		"--data-dir", s.dataDir(i),
-		"--api-addr", address(s.ports.API[i]),
-		"--advertise-api", s.apiURL(i),
+		"--data-dir", cfg.dataDir(i),
+		"--api-addr", loopbackAddress(cfg.ports.API[i]),
+		"--advertise-api", cfg.apiURL(i),
 		"--raft-addr", raft,
 		"--advertise-raft", raft,
-		"--peers", s.peers(),
-		"--token-hashes", s.tokens.Hashes,
+		"--peers", cfg.peersFlag(),
+		"--token-hashes", cfg.tokens.Hashes,
 		// The rate limit is off, because benchmarks send all their requests with a few tokens and would exceed it.
 		"--rate-limit", "0",
-		"--seal", strings.Join(s.sealArgs(i), ","),
-		"--execution-rpc", s.chain.RPC,
+		"--seal", strings.Join(cfg.sealArgs(i), ","),
+		"--execution-rpc", cfg.chain.RPC,
 		"--network", "custom",
 		"--withdrawal-address", WithdrawalAddress,
 		"--amount-gwei", "32000000000",
-		"--funding-keystore", s.funding.Keystore,
-		"--funding-password-file", s.funding.Password,
+		"--funding-keystore", cfg.funding.Keystore,
+		"--funding-password-file", cfg.funding.Password,
 		"--deposits-in-flight", "16",
 		"--witness", "none",
 		"--rest-after-proof", "0s",
 		"--assignments-public",
-		"--audit-file", s.folder.in(nodeName(i), "audit.jsonl"),
+		"--audit-file", cfg.folder.pathTo(nodeName(i), "audit.jsonl"),
 		"--log-format", "text",
 		"--log-level", "info",
 	}
-	if c := s.chain; c.ChainID != 0 {
+	if c := cfg.chain; c.ChainID != 0 {
 		args = append(args, "--chain-id", strconv.FormatUint(c.ChainID, 10), "--deposit-contract", c.DepositContract,
 			"--fork-version", c.ForkVersion, "--confirmations", "1")
 	}
-	if !s.withoutSigner {
-		args = append(args, s.signerArgs(i)...)
+	if !cfg.withoutSigner {
+		args = append(args, cfg.signerArgs(i)...)
 	}
-	args = append(args, s.tls.serverArgs(i)...)
-	if s.Flags != nil {
-		args = append(args, s.Flags(i)...)
+	args = append(args, cfg.tls.serverArgs(i)...)
+	if cfg.Flags != nil {
+		args = append(args, cfg.Flags(i)...)
 	}
 	return args
 }
 
-func (s *site) signerArgs(i int) []string {
-	beacon := s.beacon()
+func (cfg *clusterConfig) signerArgs(i int) []string {
+	beacon := cfg.beacon()
 	return []string{
-		"--signer-addr", address(s.ports.Signer[i]),
+		"--signer-addr", loopbackAddress(cfg.ports.Signer[i]),
 		"--genesis-time", strconv.FormatInt(beacon.GenesisTime, 10),
 		"--genesis-validators-root", beacon.GenesisValidatorsRoot,
 		"--seconds-per-slot", strconv.FormatInt(beacon.SecondsPerSlot, 10),
@@ -123,23 +127,23 @@ func (s *site) signerArgs(i int) []string {
 	}
 }
 
-func (s *site) sealArgs(i int) []string {
-	if s.Seals == nil {
-		return []string{"file:" + s.KEK}
+func (cfg *clusterConfig) sealArgs(i int) []string {
+	if cfg.Seals == nil {
+		return []string{"file:" + cfg.KEK}
 	}
-	return s.Seals(i)
+	return cfg.Seals(i)
 }
 
 // clientArgs returns the arguments of a client command. The parameter token is the path of a token file.
-func (s *site) clientArgs(token, name string, args ...string) []string {
-	access := append([]string{name, "--server", strings.Join(s.apiURLs(), ","), "--token-file", token}, s.tls.clientArgs()...)
+func (cfg *clusterConfig) clientArgs(token, name string, args ...string) []string {
+	access := append([]string{name, "--server", strings.Join(cfg.apiURLs(), ","), "--token-file", token}, cfg.tls.clientArgs()...)
 	return append(access, args...)
 }
 
-func (s *site) mnemonic() string { return s.folder.in("mnemonic") }
+func (cfg *clusterConfig) mnemonicPath() string { return cfg.folder.pathTo("mnemonic") }
 
-// example returns the name and the folder of the example pod with index i.
-func (s *site) example(i int) (pod, out string) {
+// examplePod returns the name and the folder of the example pod with index i.
+func (cfg *clusterConfig) examplePod(i int) (pod, out string) {
 	pod = fmt.Sprintf("validator-%d", i)
-	return pod, s.folder.in("pods", pod)
+	return pod, cfg.folder.pathTo("pods", pod)
 }

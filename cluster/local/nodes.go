@@ -24,8 +24,8 @@ type Nodes struct {
 	*Settings
 	launcher *launcher
 
-	mu     sync.Mutex
-	others []*process
+	mu       sync.Mutex
+	programs []*process
 }
 
 // NodesOptions configure Nodes.
@@ -62,49 +62,49 @@ func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.site = &site{folder: l.folder, withoutSigner: n.WithoutSigner}
-	l.site.ports, err = choosePorts(ctx, o, l.folder, n.Count)
+	l.config = &clusterConfig{folder: l.folder, withoutSigner: n.WithoutSigner}
+	l.config.ports, err = choosePorts(ctx, o, l.folder, n.Count)
 	if err == nil {
-		err = errors.Join(l.remember(n.Count), l.openSecrets(ctx))
+		err = errors.Join(l.saveSettings(n.Count), l.openSecrets(ctx))
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.folder.close())
 	}
 	l.spawner = newSpawner()
-	l.nodes = newSupervisor(l.spawner, l.binary, l.site, func(*process) {})
-	return &Nodes{Settings: &l.site.Settings, launcher: l}, nil
+	l.nodes = newSupervisor(l.spawner, l.binary, l.config, func(*process) {})
+	return &Nodes{Settings: &l.config.Settings, launcher: l}, nil
 }
 
 // FundedAddress is the funding account.
-func (n *Nodes) FundedAddress() common.Address { return n.launcher.site.funding.Address }
+func (n *Nodes) FundedAddress() common.Address { return n.launcher.config.funding.Address }
 
 // ChainAddress is the reserved host:port for the chain's JSON-RPC.
-func (n *Nodes) ChainAddress() string { return address(n.launcher.site.ports.Chain) }
+func (n *Nodes) ChainAddress() string { return loopbackAddress(n.launcher.config.ports.Chain) }
 
 // RaftPort returns the Raft port of node i.
-func (n *Nodes) RaftPort(i int) int { return n.launcher.site.ports.Raft[i] }
+func (n *Nodes) RaftPort(i int) int { return n.launcher.config.ports.Raft[i] }
 
 // RaftAddress returns the host:port at which other members reach node i.
-func (n *Nodes) RaftAddress(i int) string { return address(n.RaftPort(i)) }
+func (n *Nodes) RaftAddress(i int) string { return loopbackAddress(n.RaftPort(i)) }
 
 // APIs are the URLs of all nodes.
-func (n *Nodes) APIs() []string { return n.launcher.site.apiURLs() }
+func (n *Nodes) APIs() []string { return n.launcher.config.apiURLs() }
 
 // Signers are the URLs of the remote signers of all nodes.
 func (n *Nodes) Signers() []string {
-	s := n.launcher.site
-	list := make([]string, len(s.ports.Signer))
+	cfg := n.launcher.config
+	list := make([]string, len(cfg.ports.Signer))
 	for i := range list {
-		list[i] = s.signerURL(i)
+		list[i] = cfg.signerURL(i)
 	}
 	return list
 }
 
 // Beacon has the parameters of the simulated beacon chain.
-func (n *Nodes) Beacon() duties.Chain { return n.launcher.site.beacon() }
+func (n *Nodes) Beacon() duties.Chain { return n.launcher.config.beacon() }
 
 // AdminToken is the path of an access token with the role admin.
-func (n *Nodes) AdminToken() string { return n.launcher.site.tokens.Admin }
+func (n *Nodes) AdminToken() string { return n.launcher.config.tokens.Admin }
 
 // Start starts all nodes, and returns when they are ready and have a seed. The result of flags(i) overrides the
 // launcher's flags for node i, and env contains additional environment variables. If chain has no ID, flags must describe
@@ -122,7 +122,7 @@ func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int)
 // Use selects the keysteward binary for client commands, and for nodes that start from now on. Tests simulate an upgrade with it.
 func (n *Nodes) Use(keysteward string) {
 	n.launcher.binary = keysteward
-	n.launcher.nodes.use(keysteward)
+	n.launcher.nodes.setBinary(keysteward)
 }
 
 // Restart restarts stopped nodes without waiting for them.
@@ -137,14 +137,14 @@ func (n *Nodes) StartNode(ctx context.Context, i int) error {
 }
 
 // DataDir returns the data folder of node i.
-func (n *Nodes) DataDir(i int) string { return n.launcher.site.dataDir(i) }
+func (n *Nodes) DataDir(i int) string { return n.launcher.config.dataDir(i) }
 
 // AwaitReady waits until all nodes are ready. Its error wraps ErrNode if one has stopped or is not
 // ready in time.
 func (n *Nodes) AwaitReady(ctx context.Context) error { return awaitReady(ctx, n.launcher.nodes) }
 
 // Losses returns how many times a node has exited unexpectedly.
-func (n *Nodes) Losses() int { return n.launcher.nodes.losses() }
+func (n *Nodes) Losses() int { return n.launcher.nodes.unexpectedExitCount() }
 
 // PID returns the process ID of the latest process of node i.
 func (n *Nodes) PID(i int) int { return n.launcher.nodes.process(i).pid() }
@@ -167,10 +167,10 @@ func (n *Nodes) AwaitEnd(ctx context.Context, i int) error {
 // The returned channel is closed when the program ends.
 func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string) (ended <-chan struct{}, err error) {
 	l := n.launcher
-	if err := os.MkdirAll(l.folder.in(name), folderMode); err != nil {
+	if err := os.MkdirAll(l.folder.pathTo(name), folderMode); err != nil {
 		return nil, fmt.Errorf("folder of %s: %w", name, err)
 	}
-	log, err := openLog(l.folder.in(name, "log"))
+	log, err := openLog(l.folder.pathTo(name, "log"))
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.others = append(n.others, p)
+	n.programs = append(n.programs, p)
 	return p.done, nil
 }
 
@@ -194,19 +194,19 @@ func (n *Nodes) Keysteward(ctx context.Context, name string, args ...string) (st
 }
 
 // LogTail returns the last lines of a log. name is the name of a node (n1, n2 and so on) or of a program.
-func (n *Nodes) LogTail(name string) string { return LogTail(n.launcher.folder.in(name, "log")) }
+func (n *Nodes) LogTail(name string) string { return LogTail(n.launcher.folder.pathTo(name, "log")) }
 
 // CA returns the path of the API's CA, or an empty string without TLS.
-func (n *Nodes) CA() string { return n.launcher.site.tls.ca() }
+func (n *Nodes) CA() string { return n.launcher.config.tls.ca() }
 
 // Certify replaces the certificates of node i. The node reloads them automatically.
 func (n *Nodes) Certify(i int, lifetime time.Duration) error {
-	s := n.launcher.site
-	authorities, err := pki.InitFolder(s.tls.folder, nil, pki.AuthorityLifetime, time.Now())
+	cfg := n.launcher.config
+	authorities, err := pki.InitFolder(cfg.tls.folder, nil, pki.AuthorityLifetime, time.Now())
 	if err != nil {
 		return fmt.Errorf("certificates: %w", err)
 	}
-	return s.tls.issue(authorities, i, lifetime)
+	return cfg.tls.issue(authorities, i, lifetime)
 }
 
 // Close kills all processes, even paused ones, and keeps the folder.
@@ -214,7 +214,7 @@ func (n *Nodes) Close() error {
 	l := n.launcher
 	l.nodes.kill()
 	err := n.Stop()
-	for _, p := range n.others {
+	for _, p := range n.programs {
 		err = errors.Join(err, p.signal(syscall.SIGKILL))
 		<-p.done
 	}
@@ -223,4 +223,4 @@ func (n *Nodes) Close() error {
 }
 
 // MnemonicFile returns the path of the file with the mnemonic of the cluster's seed.
-func (n *Nodes) MnemonicFile() string { return n.launcher.site.mnemonic() }
+func (n *Nodes) MnemonicFile() string { return n.launcher.config.mnemonicPath() }

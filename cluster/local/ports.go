@@ -23,6 +23,7 @@ const (
 	pickTo   = 32000
 )
 
+// ports are the TCP ports of a local cluster. Each list has one port for each node.
 type ports struct {
 	API   []int `json:"api"`
 	Raft  []int `json:"raft"`
@@ -32,7 +33,7 @@ type ports struct {
 	Signer []int `json:"signer,omitempty"`
 }
 
-func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
+func (p ports) matchNodeCount(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
 
 // choosePorts selects the ports of the nodes and the chain. Each port flag has three cases:
 //
@@ -43,19 +44,19 @@ func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) =
 //
 // Raft ports cannot change after the first start, because the cluster's configuration contains them. The returned ports are
 // free, and stay reserved until the folder is closed.
-func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {
+func choosePorts(ctx context.Context, o Options, f *dataFolder, nodes int) (ports, error) {
 	var before ports
-	if !f.fresh {
+	if !f.isNew {
 		before = f.saved.Ports
 	}
-	c := chooser{claims: &f.claims, flexible: o.quickstart}
+	c := portChooser{reservations: &f.reservations, flexible: o.quickstart}
 	var p ports
 	var err error
 	p.Raft, err = c.choose(ctx, flagRaftPort, o.RaftPort, before.Raft, nodes)
 	if err != nil {
 		return p, err
 	}
-	if !f.fresh && !slices.Equal(p.Raft, before.Raft) {
+	if !f.isNew && !slices.Equal(p.Raft, before.Raft) {
 		return p, fmt.Errorf("%w: --%s %d: the cluster in %s uses the ports %d to %d: omit the flag, or use another --dir",
 			ErrUsage, flagRaftPort, o.RaftPort.Number, f.path, before.Raft[0], before.Raft[nodes-1])
 	}
@@ -76,21 +77,21 @@ func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, e
 	return p, err
 }
 
-// chooser selects free ports, and never returns the same port twice.
-type chooser struct {
-	chosen []int
-	claims *claims
+// portChooser selects free ports, and never returns the same port twice.
+type portChooser struct {
+	chosen       []int
+	reservations *portReservations
 	// flexible allows other ports instead of default or earlier ones that are in use.
 	flexible bool
 }
 
-func (c *chooser) choose(ctx context.Context, flag string, wanted Port, before []int, count int) ([]int, error) {
+func (c *portChooser) choose(ctx context.Context, flag string, wanted Port, before []int, count int) ([]int, error) {
 	list := before
 	remembered := len(before) > 0 && (!wanted.Given || wanted.Number == 0)
 	switch {
 	case remembered:
 	case wanted.Number == 0:
-		return c.pick(ctx, flag, count)
+		return c.pickFree(ctx, flag, count)
 	default:
 		list = make([]int, count)
 		for i := range list {
@@ -98,27 +99,27 @@ func (c *chooser) choose(ctx context.Context, flag string, wanted Port, before [
 		}
 	}
 	for _, port := range list {
-		err := c.take(ctx, port)
+		err := c.reserve(ctx, port)
 		switch {
 		case err == nil:
 		case remembered && flag == flagRaftPort:
 			return nil, fmt.Errorf("--%s: %w; the cluster cannot change it: stop the program that uses it, or use another --dir", flag, err)
 		case remembered && wanted.Given, c.flexible && !wanted.Given:
-			return c.pick(ctx, flag, count)
+			return c.pickFree(ctx, flag, count)
 		default:
-			return nil, fmt.Errorf("--%s: %w; %s", flag, err, otherPort)
+			return nil, fmt.Errorf("--%s: %w; %s", flag, err, otherPortAdvice)
 		}
 	}
 	return list, nil
 }
 
-const otherPort = "choose another one (0: any free one)"
+const otherPortAdvice = "choose another one (0: any free one)"
 
-func (c *chooser) pick(ctx context.Context, flag string, count int) ([]int, error) {
+func (c *portChooser) pickFree(ctx context.Context, flag string, count int) ([]int, error) {
 	var list []int
 	for range 1000 {
 		port := pickFrom + rand.IntN(pickTo-pickFrom) //nolint:gosec // not a secret
-		if c.take(ctx, port) == nil {
+		if c.reserve(ctx, port) == nil {
 			list = append(list, port)
 		}
 		if len(list) == count {
@@ -128,47 +129,47 @@ func (c *chooser) pick(ctx context.Context, flag string, count int) ([]int, erro
 	return nil, fmt.Errorf("--%s: found no free ports from %d to %d: %w", flag, pickFrom, pickTo, ErrPort)
 }
 
-func (c *chooser) take(ctx context.Context, port int) error {
+func (c *portChooser) reserve(ctx context.Context, port int) error {
 	if slices.Contains(c.chosen, port) {
 		return fmt.Errorf("%w: duplicate port %d", ErrPort, port)
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address(port))
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", loopbackAddress(port))
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrPort, err)
 	}
 	defer func() { _ = l.Close() }()
-	if err := c.claims.claim(ctx, port); err != nil {
+	if err := c.reservations.reserve(ctx, port); err != nil {
 		return err
 	}
 	c.chosen = append(c.chosen, port)
 	return nil
 }
 
-// claims keeps other launchers from choosing this launcher's ports. It does so by listening on the same port numbers at
-// claimHost. This protects a port while no node listens on it, such as before the node starts or after it was killed.
-type claims []net.Listener
+// portReservations keeps other launchers from choosing this launcher's ports. It does so by listening on the same port numbers at
+// reservationHost. This protects a port while no node listens on it, such as before the node starts or after it was killed.
+type portReservations []net.Listener
 
-// claimHost is a loopback address that is used only to reserve ports.
-const claimHost = "127.75.83.1"
+// reservationHost is a loopback address that is used only to reserve ports.
+const reservationHost = "127.75.83.1"
 
-// claim reserves a port. It fails if another launcher has reserved it.
-func (c *claims) claim(ctx context.Context, port int) error {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(claimHost, strconv.Itoa(port)))
+// reserve reserves a port. It fails if another launcher has reserved it.
+func (c *portReservations) reserve(ctx context.Context, port int) error {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(reservationHost, strconv.Itoa(port)))
 	switch {
 	case err == nil:
 		*c = append(*c, l)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w: reserved by another keysteward-local: %w", ErrPort, err)
 	}
-	// Other errors are ignored: on a system that cannot listen on claimHost, ports are not reserved.
+	// Other errors are ignored: on a system that cannot listen on reservationHost, ports are not reserved.
 	return nil
 }
 
-func (c *claims) release() {
+func (c *portReservations) release() {
 	for _, l := range *c {
 		_ = l.Close()
 	}
 	*c = nil
 }
 
-func address(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
+func loopbackAddress(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }

@@ -9,8 +9,8 @@ import (
 
 var freePortOptions = Options{APIPort: Port{Given: true}, RaftPort: Port{Given: true}, ChainPort: Port{Given: true}}
 
-func folderWithPorts(p ports) *folder {
-	return &folder{path: "/somewhere", saved: savedSettings{Version: settingsVersion, Nodes: len(p.API), Ports: p}}
+func folderWithPorts(p ports) *dataFolder {
+	return &dataFolder{path: "/somewhere", saved: savedSettings{Version: settingsVersion, Nodes: len(p.API), Ports: p}}
 }
 
 // freePorts returns free ports without reserving them, for tests that do not listen on them.
@@ -19,20 +19,20 @@ func folderWithPorts(p ports) *folder {
 // keeps a copy of the closed listener until it calls exec, and the port seems to be in use.
 func freePorts(t *testing.T, nodes int) ports {
 	t.Helper()
-	p, err := chooseAndRelease(t, freePortOptions, &folder{fresh: true}, nodes)
+	p, err := chooseAndRelease(t, freePortOptions, &dataFolder{isNew: true}, nodes)
 	require.NoError(t, err)
 	return p
 }
 
 // chooseAndRelease chooses ports and releases them.
-func chooseAndRelease(t *testing.T, o Options, f *folder, nodes int) (ports, error) {
+func chooseAndRelease(t *testing.T, o Options, f *dataFolder, nodes int) (ports, error) {
 	t.Helper()
-	defer f.claims.release()
+	defer f.reservations.release()
 	return choosePorts(t.Context(), o, f, nodes)
 }
 
 // freePorts returns free ports that are reserved until the folder is closed.
-func (f *folder) freePorts(t *testing.T, nodes int) ports {
+func (f *dataFolder) freePorts(t *testing.T, nodes int) ports {
 	t.Helper()
 	p, err := choosePorts(t.Context(), freePortOptions, f, nodes)
 	require.NoError(t, err)
@@ -117,7 +117,7 @@ func TestErrorAboutAPortInUseNamesItsFlag(t *testing.T) {
 			t.Parallel()
 			o := freePortOptions
 			set(&o)
-			_, err := chooseAndRelease(t, o, &folder{fresh: true}, 1)
+			_, err := chooseAndRelease(t, o, &dataFolder{isNew: true}, 1)
 			require.ErrorIs(t, err, ErrPort)
 			require.ErrorContains(t, err, "--"+flag)
 		})
@@ -151,7 +151,7 @@ func TestOverlappingPortsAreRefused(t *testing.T) { //nolint:paralleltest // see
 	o := freePortOptions
 	o.APIPort.Number = base
 	o.ChainPort.Number = base
-	_, err := chooseAndRelease(t, o, &folder{fresh: true}, 1)
+	_, err := chooseAndRelease(t, o, &dataFolder{isNew: true}, 1)
 	require.ErrorIs(t, err, ErrPort)
 	require.ErrorContains(t, err, "duplicate")
 }

@@ -31,9 +31,9 @@ func childEnvironment() []string {
 	})
 }
 
-// command prepares a child in a process group of its own. Ctrl-C in a terminal then reaches only the launcher, which
+// childCommand prepares a child in a process group of its own. Ctrl-C in a terminal then reaches only the launcher, which
 // controls the order of shutdown.
-func command(ctx context.Context, binary string, args []string) *exec.Cmd {
+func childCommand(ctx context.Context, binary string, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...) //nolint:gosec // our own binary and arguments
 	cmd.Env = childEnvironment()
 	cmd.SysProcAttr = childAttributes()
@@ -45,7 +45,7 @@ func command(ctx context.Context, binary string, args []string) *exec.Cmd {
 // startProcess starts a child process with the additional environment variables env. The child's output goes to log.
 func startProcess(ctx context.Context, s *spawner, name, binary string, args, env []string, log *os.File) (*process, error) {
 	// The process must keep running after ctx ends.
-	p := &process{name: name, cmd: command(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}
+	p := &process{name: name, cmd: childCommand(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}
 	p.cmd.Env = append(p.cmd.Env, env...)
 	p.cmd.Stdout = log
 	p.cmd.Stderr = log
@@ -62,7 +62,7 @@ func startProcess(ctx context.Context, s *spawner, name, binary string, args, en
 
 // runCommand runs a child until it or the context ends.
 func runCommand(ctx context.Context, s *spawner, binary string, args []string, stdout, stderr io.Writer) error {
-	cmd := command(ctx, binary, args)
+	cmd := childCommand(ctx, binary, args)
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 	name := "keysteward " + args[0]
@@ -74,7 +74,7 @@ func runCommand(ctx context.Context, s *spawner, binary string, args []string, s
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil && cmd.ProcessState != nil:
-		return fmt.Errorf("%s: %s", name, describe(cmd.ProcessState))
+		return fmt.Errorf("%s: %s", name, describeExit(cmd.ProcessState))
 	case err != nil:
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -101,9 +101,9 @@ func (p *process) signal(sig os.Signal) error {
 	return nil
 }
 
-func (p *process) outcome() string { return describe(p.cmd.ProcessState) }
+func (p *process) outcome() string { return describeExit(p.cmd.ProcessState) }
 
-func describe(state *os.ProcessState) string {
+func describeExit(state *os.ProcessState) string {
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return "killed by " + signalName(status.Signal())
 	}

@@ -45,8 +45,8 @@ func testSpawner(t *testing.T) *spawner {
 // "exit 3"; see runFakeChild.
 func fakeCluster(t *testing.T, how ...string) (*supervisor, chan *process) {
 	t.Helper()
-	f := &folder{path: t.TempDir()}
-	s := &site{folder: f, ports: freePorts(t, len(how))}
+	f := &dataFolder{path: t.TempDir()}
+	s := &clusterConfig{folder: f, ports: freePorts(t, len(how))}
 	for i := range how {
 		setFake(t, s, i, how[i])
 	}
@@ -55,17 +55,17 @@ func fakeCluster(t *testing.T, how ...string) (*supervisor, chan *process) {
 	return v, ended
 }
 
-func setFake(t *testing.T, s *site, i int, how string) {
+func setFake(t *testing.T, s *clusterConfig, i int, how string) {
 	t.Helper()
-	folder := s.folder.in(nodeName(i))
+	folder := s.folder.pathTo(nodeName(i))
 	require.NoError(t, os.MkdirAll(folder, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "fake"), []byte(how), 0o600))
 }
 
-func awaitLog(t *testing.T, s *site, i int, text string, times int) {
+func awaitLog(t *testing.T, s *clusterConfig, i int, text string, times int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		log, err := os.ReadFile(s.log(i))
+		log, err := os.ReadFile(s.logPath(i))
 		return err == nil && strings.Count(string(log), text) >= times
 	}, patience, 5*time.Millisecond)
 }
@@ -76,7 +76,7 @@ func TestSupervisorStartsWatchesAndRestarts(t *testing.T) {
 	require.NoError(t, v.start(t.Context()))
 	first := v.process(1).pid()
 	for i := range 3 {
-		awaitLog(t, v.site, i, "ready", 1)
+		awaitLog(t, v.config, i, "ready", 1)
 		require.True(t, alive(v.process(i).pid()))
 	}
 	require.NoError(t, v.start(t.Context()), "nothing is left to start")
@@ -87,20 +87,20 @@ func TestSupervisorStartsWatchesAndRestarts(t *testing.T) {
 	require.Equal(t, "n2", killed.name)
 	require.Equal(t, first, killed.pid())
 	require.Equal(t, "killed by SIGKILL", killed.outcome())
-	require.Equal(t, 1, v.losses())
+	require.Equal(t, 1, v.unexpectedExitCount())
 
 	started, err := v.restart(t.Context())
 	require.NoError(t, err)
 	require.Len(t, started, 1)
 	require.NotEqual(t, first, v.process(1).pid())
-	awaitLog(t, v.site, 1, "ready", 2)
+	awaitLog(t, v.config, 1, "ready", 2)
 
 	require.NoError(t, v.close())
 	for i := range 3 {
 		require.Equal(t, "exit code 0", v.process(i).outcome())
 		requireExited(t, v.process(i).pid())
 	}
-	require.Equal(t, 1, v.losses(), "a requested stop is no loss")
+	require.Equal(t, 1, v.unexpectedExitCount(), "a requested stop is no loss")
 	require.Empty(t, ended)
 	started, err = v.restart(t.Context())
 	require.NoError(t, err)
@@ -112,8 +112,8 @@ func TestSupervisorKillsNodesThatDoNotStop(t *testing.T) {
 	v, _ := fakeCluster(t, "polite", "stubborn")
 	v.grace = 50 * time.Millisecond
 	require.NoError(t, v.start(t.Context()))
-	awaitLog(t, v.site, 0, "ready", 1)
-	awaitLog(t, v.site, 1, "ready", 1)
+	awaitLog(t, v.config, 0, "ready", 1)
+	awaitLog(t, v.config, 1, "ready", 1)
 	err := v.close()
 	require.ErrorContains(t, err, "n2 did not stop")
 	require.Equal(t, "killed by SIGKILL", v.process(1).outcome())
@@ -125,8 +125,8 @@ func TestSecondSignalKillsAtOnce(t *testing.T) {
 	v, _ := fakeCluster(t, "stubborn", "stubborn")
 	v.grace = time.Hour
 	require.NoError(t, v.start(t.Context()))
-	awaitLog(t, v.site, 0, "ready", 1)
-	awaitLog(t, v.site, 1, "ready", 1)
+	awaitLog(t, v.config, 0, "ready", 1)
+	awaitLog(t, v.config, 1, "ready", 1)
 	closed := make(chan error, 1)
 	go func() { closed <- v.close() }()
 	require.Eventually(t, func() bool { v.mu.Lock(); defer v.mu.Unlock(); return v.stopping }, patience, time.Millisecond)

@@ -16,7 +16,7 @@ var errNoProgram = errors.New("unknown program")
 func (n *Nodes) SignalProgram(name string, sig os.Signal) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, p := range slices.Backward(n.others) {
+	for _, p := range slices.Backward(n.programs) {
 		if p.name == name {
 			return p.signal(sig)
 		}
@@ -28,12 +28,12 @@ func (n *Nodes) SignalProgram(name string, sig os.Signal) error {
 func (n *Nodes) FreePorts(ctx context.Context, count int) ([]int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	c := chooser{claims: &n.launcher.folder.claims}
-	return c.pick(ctx, "port", count)
+	c := portChooser{reservations: &n.launcher.folder.reservations}
+	return c.pickFree(ctx, "port", count)
 }
 
 // LogFile returns the path of the log of node i.
-func (n *Nodes) LogFile(i int) string { return n.launcher.site.log(i) }
+func (n *Nodes) LogFile(i int) string { return n.launcher.config.logPath(i) }
 
 // Ended reports whether the process of node i has ended, and how.
 func (n *Nodes) Ended(i int) (how string, ended bool) {

@@ -42,7 +42,7 @@ func (o Options) initialETH() uint64 {
 	if o.FundingETH > 0 || !o.quickstart {
 		return o.FundingETH
 	}
-	keys := moreKeys + o.Examples*keysPerExample + o.Validators*validatorKeys
+	keys := moreKeys + o.Examples*keysPerExample + o.Validators*keysPerValidator
 	if o.Shared > 0 {
 		keys += examplePoolKeys
 	}
@@ -60,10 +60,10 @@ func chosenDir(flags *pflag.FlagSet, dir string) string {
 
 // defaultDirIn returns DefaultDir within the working folder if the launcher can have it, and otherwise a folder within home.
 func defaultDirIn(working, home string) string {
-	f := &folder{path: filepath.Join(working, DefaultDir)}
+	f := &dataFolder{path: filepath.Join(working, DefaultDir)}
 	fallback := filepath.Join(home, ".keysteward", "local")
 	// Settings that cannot be parsed are reported later, so that a new cluster does not silently replace a damaged one.
-	if exists(f.in(settingsFile)) && isWritable(f.path) {
+	if exists(f.pathTo(settingsFile)) && isWritable(f.path) {
 		return f.path
 	}
 	// ~/.local belongs to other programs, even if none has created it yet.

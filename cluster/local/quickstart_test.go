@@ -51,7 +51,7 @@ func TestDefaultFolderLeavesOtherProgramsAlone(t *testing.T) {
 				home = working
 			}
 			if c.file != "" {
-				_, err := keepFile(filepath.Join(working, c.file), randomHex)
+				_, err := readOrCreateFile(filepath.Join(working, c.file), randomHex)
 				require.NoError(t, err)
 			}
 			want := filepath.Join(home, ".keysteward", "local")
@@ -78,14 +78,14 @@ func TestQuickstartReplacesOnlyPortsThatAreNotGiven(t *testing.T) {
 	taken := Port{Number: l.Addr().(*net.TCPAddr).Port}
 	o := Options{APIPort: taken, RaftPort: taken, ChainPort: taken, quickstart: true}
 
-	p, err := chooseAndRelease(t, o, &folder{fresh: true}, 1)
+	p, err := chooseAndRelease(t, o, &dataFolder{isNew: true}, 1)
 	require.NoError(t, err)
 	require.NotContains(t, []int{p.API[0], p.Raft[0], p.Chain}, taken.Number)
 
 	_, err = chooseAndRelease(t, o, folderWithPorts(ports{API: p.API, Raft: []int{taken.Number}}), 1)
 	require.ErrorContains(t, err, "the cluster cannot change it")
 	o.APIPort.Given = true
-	_, err = chooseAndRelease(t, o, &folder{fresh: true}, 1)
+	_, err = chooseAndRelease(t, o, &dataFolder{isNew: true}, 1)
 	require.ErrorIs(t, err, ErrPort)
 }
 

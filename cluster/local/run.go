@@ -19,12 +19,14 @@ var ErrBinary = errors.New("no keysteward binary")
 
 var errInterrupted = errors.New("interrupted")
 
+// launcher starts and stops a local cluster: the development chain, the nodes and the example
+// validators.
 type launcher struct {
 	options Options
 	console *console
 	binary  string
-	folder  *folder
-	site    *site
+	folder  *dataFolder
+	config  *clusterConfig
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
@@ -37,8 +39,8 @@ type launcher struct {
 	dutiesBefore map[string]int
 
 	mu sync.Mutex
-	// written is the content of cluster.json, or nil before the file is written.
-	written *ClusterFile
+	// clusterFile is the content of cluster.json, or nil before the file is written.
+	clusterFile *ClusterFile
 }
 
 // Run starts the cluster, allocates the example pods' keys, prints a summary, and runs until SIGINT or SIGTERM. SIGHUP
@@ -58,11 +60,11 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return adviseOnFolder(err, o)
 	}
 	defer func() { err = errors.Join(err, l.folder.close()) }()
-	count, err := l.folder.nodes(o.Nodes)
+	count, err := l.folder.nodeCount(o.Nodes)
 	if err != nil {
 		return err
 	}
-	if given := o.FundingETH; !l.folder.fresh && given > 0 && given != l.folder.saved.FundingETH {
+	if given := o.FundingETH; !l.folder.isNew && given > 0 && given != l.folder.saved.FundingETH {
 		return fmt.Errorf("%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
 			ErrUsage, flagFundingETH, given, l.folder.path)
 	}
@@ -73,13 +75,13 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	if o.quickstart && !o.APIPort.Given && p.API[0] != DefaultAPIPort {
 		l.console.printf("This cluster uses other ports than the manual, whose examples have %d.\n", DefaultAPIPort)
 	}
-	l.site = &site{folder: l.folder, ports: p}
-	l.site.Flags = func(int) []string { return o.NodeFlags }
+	l.config = &clusterConfig{folder: l.folder, ports: p}
+	l.config.Flags = func(int) []string { return o.NodeFlags }
 	// This is a variable, because the older releases that --keysteward can name would refuse the flag.
-	l.site.Env = []string{"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin."}
+	l.config.Env = []string{"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin."}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
-	l.nodes = newSupervisor(l.spawner, l.binary, l.site, l.reportEnd)
+	l.nodes = newSupervisor(l.spawner, l.binary, l.config, l.reportUnexpectedExit)
 	return l.runUntilSignal(ctx, count, signals)
 }
 
@@ -89,7 +91,7 @@ func adviseOnFolder(err error, o Options) error {
 	if o.quickstart {
 		another = "choose another folder with --" + flagQuickstart + " --dir FOLDER"
 	}
-	if file, unread := ReadClusterFile(o.Dir); errors.Is(err, ErrDirInUse) && unread == nil && len(file.Nodes) > 0 {
+	if file, readErr := ReadClusterFile(o.Dir); errors.Is(err, ErrDirInUse) && readErr == nil && len(file.Nodes) > 0 {
 		return fmt.Errorf("%w, whose web page is %s/: use that cluster, stop it, or %s", err, file.Nodes[0].API, another)
 	}
 	return fmt.Errorf("%w: %s", err, another)
@@ -106,7 +108,7 @@ func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan
 	if err == nil && !l.options.Once {
 		err = l.wait(ctx)
 	}
-	if err == nil && l.nodes.losses() > 0 {
+	if err == nil && l.nodes.unexpectedExitCount() > 0 {
 		err = fmt.Errorf("%w: nodes stopped unexpectedly", ErrNode)
 	}
 	interrupted := errors.Is(context.Cause(ctx), errInterrupted)
@@ -144,11 +146,11 @@ func (l *launcher) down() error {
 	})
 }
 
-// reportEnd reports that a node stopped unexpectedly. It prints nothing while the cluster is starting, because the startup
+// reportUnexpectedExit reports that a node stopped unexpectedly. It prints nothing while the cluster is starting, because the startup
 // step that waits for the node reports the failure.
-func (l *launcher) reportEnd(p *process) {
+func (l *launcher) reportUnexpectedExit(p *process) {
 	l.mu.Lock()
-	up := l.written != nil
+	up := l.clusterFile != nil
 	l.mu.Unlock()
 	if !up {
 		return

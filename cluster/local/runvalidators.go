@@ -44,16 +44,18 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 		}
 		if pool != "" {
 			text, err := os.ReadFile(path)
-			return bytes.Count(text, joined) > bytes.Count(before, joined), err
+			return bytes.Count(text, shareChangedLog) > bytes.Count(before, shareChangedLog), err
 		}
-		return exists(l.folder.in("validators", name+".json")), nil
+		return exists(l.folder.pathTo("validators", name+".json")), nil
 	})
 }
 
-func (l *launcher) validatorLog(name string) string { return l.folder.in("validators", name+".log") }
+func (l *launcher) validatorLog(name string) string {
+	return l.folder.pathTo("validators", name+".log")
+}
 
-// joined is the text that a pod logs when a shared pool assigns keys to it.
-var joined = []byte("share changed")
+// shareChangedLog is the text that a pod logs when a shared pool assigns keys to it.
+var shareChangedLog = []byte("share changed")
 
 // stopValidators kills the example validators that still run. A graceful stop would wait for other pods to take over the
 // keys of a shared pool, and no such pod remains.

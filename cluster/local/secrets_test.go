@@ -21,7 +21,7 @@ func requireMode(t *testing.T, path string, want os.FileMode) {
 
 func TestFundingAccountIsCreatedOnce(t *testing.T) {
 	t.Parallel()
-	f := &folder{path: t.TempDir()}
+	f := &dataFolder{path: t.TempDir()}
 	account, err := openFunding(f, "funding")
 	require.NoError(t, err)
 	requireMode(t, account.Keystore, 0o600)
@@ -43,7 +43,7 @@ func TestFundingAccountIsCreatedOnce(t *testing.T) {
 
 func TestFundingAccountIsCreatedAgainAfterInterruption(t *testing.T) {
 	t.Parallel()
-	f := &folder{path: t.TempDir()}
+	f := &dataFolder{path: t.TempDir()}
 	account, err := openFunding(f, "funding")
 	require.NoError(t, err)
 	require.NoError(t, os.Rename(account.Keystore, account.Keystore+".new"), "as if killed before the rename")
@@ -58,7 +58,7 @@ func TestFundingAccountIsCreatedAgainAfterInterruption(t *testing.T) {
 
 func TestTokensAreCreatedOnceAndAccepted(t *testing.T) {
 	t.Parallel()
-	f := &folder{path: t.TempDir()}
+	f := &dataFolder{path: t.TempDir()}
 	files, err := openTokens(f)
 	require.NoError(t, err)
 	again, err := openTokens(f)
@@ -87,7 +87,7 @@ func TestTokensAreCreatedOnceAndAccepted(t *testing.T) {
 
 func TestLostTokenIsReplaced(t *testing.T) {
 	t.Parallel()
-	f := &folder{path: t.TempDir()}
+	f := &dataFolder{path: t.TempDir()}
 	files, err := openTokens(f)
 	require.NoError(t, err)
 	old, err := os.ReadFile(files.Admin)
@@ -109,11 +109,11 @@ func TestLostTokenIsReplaced(t *testing.T) {
 func TestKeepFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "folder", "secret")
-	first, err := keepFile(path, randomHex)
+	first, err := readOrCreateFile(path, randomHex)
 	require.NoError(t, err)
 	require.Len(t, first, 64)
 	requireMode(t, path, 0o600)
-	second, err := keepFile(path, func() (string, error) { panic("there is one") })
+	second, err := readOrCreateFile(path, func() (string, error) { panic("there is one") })
 	require.NoError(t, err)
 	require.Equal(t, first, second)
 	require.False(t, exists(path+".new"))

@@ -28,7 +28,7 @@ const (
 func (l *launcher) createPool(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	admin, err := client.New(client.Config{Servers: l.site.apiURLs(), TokenFile: l.site.tokens.Admin, CAFile: l.site.tls.ca()})
+	admin, err := client.New(client.Config{Servers: l.config.apiURLs(), TokenFile: l.config.tokens.Admin, CAFile: l.config.tls.ca()})
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer)
 	if err != nil {
 		return err
 	}
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address(0))
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", loopbackAddress(0))
 	if err != nil {
 		return err
 	}

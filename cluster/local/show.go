@@ -15,14 +15,14 @@ import (
 // defaultNamespace is the namespace of the example pods.
 const defaultNamespace = "default"
 
-// client runs a keysteward client command, and prints its standard error if it fails. Its standard output is discarded,
+// runClientCommand runs a keysteward client command, and prints its standard error if it fails. Its standard output is discarded,
 // because it may contain secrets.
-func (l *launcher) client(ctx context.Context, token, name string, args ...string) error {
-	var complaints bytes.Buffer
-	err := runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &complaints)
+func (l *launcher) runClientCommand(ctx context.Context, token, name string, args ...string) error {
+	var stderr bytes.Buffer
+	err := runCommand(ctx, l.spawner, l.binary, l.config.clientArgs(token, name, args...), nil, &stderr)
 	if err != nil {
 		lines := l.console.lines()
-		_, _ = lines.Write(complaints.Bytes())
+		_, _ = lines.Write(stderr.Bytes())
 		lines.flush()
 	}
 	return err
@@ -30,21 +30,21 @@ func (l *launcher) client(ctx context.Context, token, name string, args ...strin
 
 // writeClusterFile writes cluster.json with the node IDs from the cluster.
 func (l *launcher) writeClusterFile(ctx context.Context) error {
-	cluster, err := awaitMembers(ctx, l.site)
+	cluster, err := awaitMembers(ctx, l.config)
 	if err != nil {
 		return err
 	}
 	file := &ClusterFile{
-		Chain: l.site.chain, Beacon: l.site.beacon(), AdminTokenFile: l.site.tokens.Admin, MnemonicFile: l.site.mnemonic(),
-		CAFile: l.site.tls.ca(),
+		Chain: l.config.chain, Beacon: l.config.beacon(), AdminTokenFile: l.config.tokens.Admin, MnemonicFile: l.config.mnemonicPath(),
+		CAFile: l.config.tls.ca(),
 	}
-	for i := range l.site.ports.API {
+	for i := range l.config.ports.API {
 		file.Nodes = append(file.Nodes, ClusterNode{
-			ID: member(cluster, l.site, i).ID, API: l.site.apiURL(i), Raft: address(l.site.ports.Raft[i]), Signer: l.site.signerURL(i),
+			ID: findMember(cluster, l.config, i).ID, API: l.config.apiURL(i), Raft: loopbackAddress(l.config.ports.Raft[i]), Signer: l.config.signerURL(i),
 		})
 	}
 	l.mu.Lock()
-	l.written = file
+	l.clusterFile = file
 	l.mu.Unlock()
 	return l.rewriteClusterFile()
 }
@@ -53,25 +53,25 @@ func (l *launcher) writeClusterFile(ctx context.Context) error {
 func (l *launcher) rewriteClusterFile() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.written == nil {
+	if l.clusterFile == nil {
 		return nil
 	}
-	for i := range l.written.Nodes {
-		l.written.Nodes[i].PID = l.nodes.process(i).pid()
+	for i := range l.clusterFile.Nodes {
+		l.clusterFile.Nodes[i].PID = l.nodes.process(i).pid()
 	}
-	return l.written.write(l.folder.path)
+	return l.clusterFile.write(l.folder.path)
 }
 
-// firstFree returns the index of the first example pod that has no folder, no keys and no pending request. The summary
+// firstUnusedExample returns the index of the first example pod that has no folder, no keys and no pending request. The summary
 // suggests allocating keys to that pod.
-func (l *launcher) firstFree(ctx context.Context) (int, error) {
-	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURLs()...)
+func (l *launcher) firstUnusedExample(ctx context.Context) (int, error) {
+	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURLs()...)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
 	for i := 0; ; i++ {
-		pod, out := l.site.example(i)
+		pod, out := l.config.examplePod(i)
 		if exists(out) {
 			continue
 		}
@@ -87,7 +87,7 @@ func (l *launcher) firstFree(ctx context.Context) (int, error) {
 
 // showPods prints a line for each pod that has keys.
 func (l *launcher) showPods(ctx context.Context) error {
-	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURLs()...)
+	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURLs()...)
 	if err != nil {
 		return err
 	}
@@ -122,19 +122,19 @@ func (l *launcher) show(ctx context.Context) error {
 	if l.options.Once {
 		return nil
 	}
-	cluster, err := awaitMembers(ctx, l.site)
+	cluster, err := awaitMembers(ctx, l.config)
 	if err != nil {
 		return err
 	}
-	next, err := l.firstFree(ctx)
+	next, err := l.firstUnusedExample(ctx)
 	if err != nil {
 		return err
 	}
 	saved := l.saveContext(ctx)
 	l.mu.Lock()
 	s := summary{
-		ClusterFile: *l.written, Leader: cluster.Leader, Binary: l.binary, Launcher: os.Getpid(),
-		Dir: l.folder.path, OperatorTokenFile: l.site.tokens.Operator, Next: next, HasSharedPool: l.options.Shared > 0, Context: saved,
+		ClusterFile: *l.clusterFile, Leader: cluster.Leader, Binary: l.binary, Launcher: os.Getpid(),
+		Dir: l.folder.path, OperatorTokenFile: l.config.tokens.Operator, Next: next, HasSharedPool: l.options.Shared > 0, Context: saved,
 	}
 	l.mu.Unlock()
 	l.console.printf("%s", s)

@@ -15,7 +15,7 @@ const killAfter = time.Second
 
 func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {
 	terminals := terminals()
-	var asked time.Time
+	var firstSignalAt time.Time
 	for {
 		var sig os.Signal
 		select {
@@ -26,10 +26,10 @@ func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, 
 		switch {
 		case sig == syscall.SIGHUP && !hungUp(terminals):
 			l.restart(ctx)
-		case asked.IsZero():
-			asked = time.Now()
+		case firstSignalAt.IsZero():
+			firstSignalAt = time.Now()
 			cancel(errInterrupted)
-		case time.Since(asked) >= l.killAfter:
+		case time.Since(firstSignalAt) >= l.killAfter:
 			l.nodes.kill()
 		}
 	}

@@ -20,12 +20,12 @@ func startWithSignals(t *testing.T, killAfter time.Duration, how ...string) (*la
 	t.Helper()
 	v, _ := fakeCluster(t, how...)
 	out := new(logtest.Log)
-	l := &launcher{console: &console{out: out}, nodes: v, site: v.site, folder: v.site.folder, killAfter: killAfter}
-	v.ended = l.reportEnd
+	l := &launcher{console: &console{out: out}, nodes: v, config: v.config, folder: v.config.folder, killAfter: killAfter}
+	v.onUnexpectedExit = l.reportUnexpectedExit
 	v.grace = time.Hour
 	require.NoError(t, v.start(t.Context()))
 	for i := range how {
-		awaitLog(t, v.site, i, "ready", 1)
+		awaitLog(t, v.config, i, "ready", 1)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	signals := make(chan os.Signal)
@@ -75,7 +75,7 @@ func TestRepeatedSignalIsIgnored(t *testing.T) {
 func TestHangupRestartsStoppedNodes(t *testing.T) {
 	t.Parallel()
 	l, signals, ctx, out := startWithSignals(t, time.Hour, "polite", "polite")
-	l.written = &ClusterFile{Nodes: make([]ClusterNode, 2)}
+	l.clusterFile = &ClusterFile{Nodes: make([]ClusterNode, 2)}
 	signals <- syscall.SIGHUP
 	require.Eventually(t, func() bool { return strings.Contains(out.String(), "all nodes are running") }, patience, time.Millisecond)
 

@@ -18,10 +18,10 @@ func (n *Nodes) StartChain(ctx context.Context) error { return n.launcher.startC
 func (n *Nodes) StopChain() error { return n.launcher.chain.Close() }
 
 // Chain describes the chain that the nodes use.
-func (n *Nodes) Chain() ClusterChain { return n.launcher.site.chain }
+func (n *Nodes) Chain() ClusterChain { return n.launcher.config.chain }
 
 // UseChain selects the chain for nodes that start from now on.
-func (n *Nodes) UseChain(chain ClusterChain) { n.launcher.site.chain = chain }
+func (n *Nodes) UseChain(chain ClusterChain) { n.launcher.config.chain = chain }
 
 // StartNodes starts the nodes that were never started, and waits until all are ready members.
 func (n *Nodes) StartNodes(ctx context.Context) error { return n.launcher.startNodes(ctx) }
@@ -34,13 +34,13 @@ func (n *Nodes) Stop() error { return n.launcher.down() }
 
 // AwaitLeader waits until the cluster has all its members and a leader, and returns the leader's index.
 func (n *Nodes) AwaitLeader(ctx context.Context) (int, error) {
-	s := n.launcher.site
-	cluster, err := awaitMembers(ctx, s)
+	cfg := n.launcher.config
+	cluster, err := awaitMembers(ctx, cfg)
 	if err != nil {
 		return 0, err
 	}
 	for i := range n.Count() {
-		if member(cluster, s, i).ID == cluster.Leader {
+		if findMember(cluster, cfg, i).ID == cluster.Leader {
 			return i, nil
 		}
 	}
@@ -48,41 +48,41 @@ func (n *Nodes) AwaitLeader(ctx context.Context) (int, error) {
 }
 
 // Count returns the number of nodes, whether they run or not.
-func (n *Nodes) Count() int { return len(n.launcher.site.ports.API) }
+func (n *Nodes) Count() int { return len(n.launcher.config.ports.API) }
 
 // Path returns a path within the data folder, or without arguments the folder itself.
-func (n *Nodes) Path(names ...string) string { return n.launcher.folder.in(names...) }
+func (n *Nodes) Path(names ...string) string { return n.launcher.folder.pathTo(names...) }
 
 // API returns the URL of node i.
-func (n *Nodes) API(i int) string { return n.launcher.site.apiURL(i) }
+func (n *Nodes) API(i int) string { return n.launcher.config.apiURL(i) }
 
 // APIPort returns the API port of node i.
-func (n *Nodes) APIPort(i int) int { return n.launcher.site.ports.API[i] }
+func (n *Nodes) APIPort(i int) int { return n.launcher.config.ports.API[i] }
 
 // Ports returns the API and Raft ports of all nodes, and the chain's port.
 func (n *Nodes) Ports() []int {
-	p := n.launcher.site.ports
+	p := n.launcher.config.ports
 	return slices.Concat(p.API, p.Raft, []int{p.Chain})
 }
 
 // MoveRaftPort gives node i another Raft port from its next start on.
-func (n *Nodes) MoveRaftPort(i, port int) { n.launcher.site.ports.Raft[i] = port }
+func (n *Nodes) MoveRaftPort(i, port int) { n.launcher.config.ports.Raft[i] = port }
 
 // OperatorToken is the path of an access token with the role operator.
-func (n *Nodes) OperatorToken() string { return n.launcher.site.tokens.Operator }
+func (n *Nodes) OperatorToken() string { return n.launcher.config.tokens.Operator }
 
 // ViewerToken is the path of an access token with the role viewer.
-func (n *Nodes) ViewerToken() string { return n.launcher.site.tokens.Viewer }
+func (n *Nodes) ViewerToken() string { return n.launcher.config.tokens.Viewer }
 
 // Binary returns the path of the keysteward binary.
 func (n *Nodes) Binary() string { return n.launcher.binary }
 
 // ServerArgs returns the arguments with which node i starts.
-func (n *Nodes) ServerArgs(i int) []string { return n.launcher.site.serverArgs(i) }
+func (n *Nodes) ServerArgs(i int) []string { return n.launcher.config.serverArgs(i) }
 
 // ClientArgs returns the arguments of a client command that calls this cluster with the token in tokenFile.
 func (n *Nodes) ClientArgs(tokenFile, name string, args ...string) []string {
-	return n.launcher.site.clientArgs(tokenFile, name, args...)
+	return n.launcher.config.clientArgs(tokenFile, name, args...)
 }
 
 // Execute runs the keysteward binary with exactly these arguments, until it or the context ends.
@@ -92,5 +92,5 @@ func (n *Nodes) Execute(ctx context.Context, args []string, stdout, stderr io.Wr
 
 // NewClient returns an API client with short timeouts that trusts the cluster's CA.
 func (n *Nodes) NewClient(tokenFile string, servers ...string) (*client.Client, error) {
-	return n.launcher.site.newClient(tokenFile, servers...)
+	return n.launcher.config.newClient(tokenFile, servers...)
 }

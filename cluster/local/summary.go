@@ -55,12 +55,12 @@ func (s summary) String() string {
 		fmt.Fprintf(&b, "  %-12s %s\n", "context", s.Context.note)
 	}
 	fmt.Fprintf(&b, "\nTry in another terminal:\n")
-	try(&b, "see what the cluster is doing", shell.Path(s.Binary)+" status --watch "+s.access())
-	try(&b, "keys for another pod", s.allocate())
+	writeSuggestion(&b, "see what the cluster is doing", shell.Path(s.Binary)+" status --watch "+s.connectionFlags())
+	writeSuggestion(&b, "keys for another pod", s.allocateCommand())
 	if s.HasSharedPool {
-		try(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C", s.joinPool())
+		writeSuggestion(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C", s.joinPoolCommand())
 	}
-	try(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
+	writeSuggestion(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
 	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so those words must stay.
 	// The page's address is repeated, because the table has scrolled off a small terminal.
@@ -70,7 +70,7 @@ func (s summary) String() string {
 	return b.String()
 }
 
-func (s summary) joinPool() string {
+func (s summary) joinPoolCommand() string {
 	return fmt.Sprintf("%s validator --dir %s --pool %s shared-new",
 		shell.Path(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")), shell.Path(s.Dir), examplePool)
 }
@@ -82,8 +82,8 @@ const maxColumns = 100
 // --" inside quotes is not mistaken for a flag.
 var flagOfCommand = regexp.MustCompile(`'[^']*'|\\'| --`)
 
-// try writes a suggested shell command to b, below its description. It wraps a long command between flags.
-func try(b *strings.Builder, what, command string) {
+// writeSuggestion writes a suggested shell command to b, below its description. It wraps a long command between flags.
+func writeSuggestion(b *strings.Builder, what, command string) {
 	fmt.Fprintf(b, "\n  # %s\n", what)
 	marked := flagOfCommand.ReplaceAllStringFunc(command, func(match string) string {
 		if match == " --" {
@@ -102,16 +102,16 @@ func try(b *strings.Builder, what, command string) {
 	fmt.Fprintln(b, line)
 }
 
-func (s summary) allocate() string {
+func (s summary) allocateCommand() string {
 	pod := fmt.Sprintf("validator-%d", s.Next)
 	return fmt.Sprintf("%s allocate %s --pod %s --keys 2 --out %s --layout teku",
-		shell.Path(s.Binary), s.access(), pod, shell.Path(filepath.Join(s.Dir, "pods", pod)))
+		shell.Path(s.Binary), s.connectionFlags(), pod, shell.Path(filepath.Join(s.Dir, "pods", pod)))
 }
 
-// access returns the flags that make a suggested command connect to this cluster. They include --context even if this
+// connectionFlags returns the flags that make a suggested command connect to this cluster. They include --context even if this
 // cluster's context is the current one, because the user's other terminal may have environment variables that point to a
 // real cluster.
-func (s summary) access() string {
+func (s summary) connectionFlags() string {
 	if s.Context.name != "" {
 		return "--context " + s.Context.name
 	}

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// stopTime is how long nodes can take to transfer leadership and stop before they are killed.
-const stopTime = 15 * time.Second
+// stopTimeout is how long nodes can take to transfer leadership and stop before they are killed.
+const stopTimeout = 15 * time.Second
 
 // supervisor runs the processes of the nodes. The caller must close it.
 type supervisor struct {
 	spawner *spawner
 	binary  string
-	site    *site
-	// ended is called after each unexpected exit.
-	ended func(*process)
+	config  *clusterConfig
+	// onUnexpectedExit is called after each unexpected exit.
+	onUnexpectedExit func(*process)
 	// grace is the time between SIGTERM and SIGKILL.
 	grace time.Duration
 
@@ -28,15 +28,15 @@ type supervisor struct {
 	// nodes has the latest process of each node. An element is nil before the node's first start.
 	nodes    []*process
 	stopping bool
-	// lost counts the unexpected exits.
-	lost     int
-	watchers sync.WaitGroup
+	// unexpectedExits counts the unexpected exits.
+	unexpectedExits int
+	watchers        sync.WaitGroup
 }
 
-func newSupervisor(spawner *spawner, binary string, s *site, ended func(*process)) *supervisor {
+func newSupervisor(spawner *spawner, binary string, cfg *clusterConfig, ended func(*process)) *supervisor {
 	return &supervisor{
-		spawner: spawner, binary: binary, site: s, ended: ended, grace: stopTime,
-		nodes: make([]*process, len(s.ports.API)),
+		spawner: spawner, binary: binary, config: cfg, onUnexpectedExit: ended, grace: stopTimeout,
+		nodes: make([]*process, len(cfg.ports.API)),
 	}
 }
 
@@ -46,8 +46,8 @@ func (v *supervisor) start(ctx context.Context) error {
 	return err
 }
 
-// use sets the program for later starts.
-func (v *supervisor) use(binary string) {
+// setBinary sets the program for later starts.
+func (v *supervisor) setBinary(binary string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.binary = binary
@@ -84,16 +84,16 @@ func (v *supervisor) startEach(ctx context.Context, wanted func(last *process) b
 }
 
 func (v *supervisor) startNode(ctx context.Context, i int) error {
-	if err := os.MkdirAll(v.site.folder.in(nodeName(i)), folderMode); err != nil {
+	if err := os.MkdirAll(v.config.folder.pathTo(nodeName(i)), folderMode); err != nil {
 		return fmt.Errorf("folder of %s: %w", nodeName(i), err)
 	}
-	log, err := openLog(v.site.log(i))
+	log, err := openLog(v.config.logPath(i))
 	if err != nil {
 		return err
 	}
 	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
-	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.site.serverArgs(i), v.site.Env, log)
+	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.config.serverArgs(i), v.config.Env, log)
 	if err != nil {
 		return err
 	}
@@ -103,11 +103,11 @@ func (v *supervisor) startNode(ctx context.Context, i int) error {
 		v.mu.Lock()
 		unexpected := !v.stopping
 		if unexpected {
-			v.lost++
+			v.unexpectedExits++
 		}
 		v.mu.Unlock()
 		if unexpected {
-			v.ended(p)
+			v.onUnexpectedExit(p)
 		}
 	})
 	return nil
@@ -120,22 +120,22 @@ func (v *supervisor) process(i int) *process {
 	return v.nodes[i]
 }
 
-// dead returns the index of a stopped node, or -1 if all nodes are running.
-func (v *supervisor) dead() int {
+// firstStopped returns the index of a stopped node, or -1 if all nodes are running.
+func (v *supervisor) firstStopped() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.IndexFunc(v.nodes, func(p *process) bool { return !p.running() })
 }
 
-// losses returns the number of unexpected exits.
-func (v *supervisor) losses() int {
+// unexpectedExitCount returns the number of unexpected exits.
+func (v *supervisor) unexpectedExitCount() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.lost
+	return v.unexpectedExits
 }
 
 func (v *supervisor) kill() {
-	for _, p := range v.stopped() {
+	for _, p := range v.beginShutdown() {
 		// An error means that the process has already ended.
 		_ = p.signal(syscall.SIGKILL)
 	}
@@ -144,7 +144,7 @@ func (v *supervisor) kill() {
 // close stops all nodes. It kills those that take too long and names them in the error.
 func (v *supervisor) close() error {
 	var failures []error
-	nodes := v.stopped()
+	nodes := v.beginShutdown()
 	for _, p := range nodes {
 		failures = append(failures, p.signal(syscall.SIGTERM))
 	}
@@ -171,8 +171,8 @@ func (v *supervisor) close() error {
 	return errors.Join(failures...)
 }
 
-// stopped prevents further starts and returns all processes.
-func (v *supervisor) stopped() []*process {
+// beginShutdown prevents further starts and returns all processes.
+func (v *supervisor) beginShutdown() []*process {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.stopping = true

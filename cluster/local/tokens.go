@@ -25,15 +25,15 @@ type tokenHash struct {
 
 // openTokens creates the tokens that are missing. If none is missing, it keeps the file of hashes, because operators may
 // have added tokens to it.
-func openTokens(f *folder) (tokens, error) {
+func openTokens(f *dataFolder) (tokens, error) {
 	t := tokens{
-		Admin: f.in("tokens", "admin"), Operator: f.in("tokens", "operator"), Viewer: f.in("tokens", "viewer"),
-		Hashes: f.in("tokens", "hashes.json"),
+		Admin: f.pathTo("tokens", "admin"), Operator: f.pathTo("tokens", "operator"), Viewer: f.pathTo("tokens", "viewer"),
+		Hashes: f.pathTo("tokens", "hashes.json"),
 	}
 	created := !exists(t.Hashes)
 	var list []tokenHash
 	for i, path := range []string{t.Admin, t.Operator, t.Viewer} {
-		token, err := keepFile(path, func() (string, error) {
+		token, err := readOrCreateFile(path, func() (string, error) {
 			created = true
 			token, _ := access.NewToken()
 			return token, nil

@@ -16,13 +16,13 @@ import (
 
 const (
 	keysPerExample = 2
-	// exampleTime is the timeout for allocating an example's keys. Their deposits take some seconds.
-	exampleTime = "3m"
+	// exampleTimeout is the timeout for allocating an example's keys. Their deposits take some seconds.
+	exampleTimeout = "3m"
 )
 
 // up starts the cluster and allocates the examples' keys.
 func (l *launcher) up(ctx context.Context, count int) error {
-	if err := l.remember(count); err != nil {
+	if err := l.saveSettings(count); err != nil {
 		return err
 	}
 	type step struct {
@@ -36,7 +36,7 @@ func (l *launcher) up(ctx context.Context, count int) error {
 		{"seed", l.initSeed},
 	}
 	for i := range l.options.Examples {
-		pod, _ := l.site.example(i)
+		pod, _ := l.config.examplePod(i)
 		steps = append(steps, step{"pod " + pod, func(ctx context.Context) error { return l.allocate(ctx, i) }})
 	}
 	validators := func(prefix, pool string, count int) {
@@ -50,7 +50,7 @@ func (l *launcher) up(ctx context.Context, count int) error {
 		steps = append(steps, step{"shared pool " + examplePool, l.createPool})
 		validators("shared-", examplePool, l.options.Shared)
 	}
-	if l.options.Validators > 0 && !l.folder.fresh && !l.options.Once {
+	if l.options.Validators > 0 && !l.folder.isNew && !l.options.Once {
 		steps = append(steps, step{"next attestations", l.awaitAttestations})
 	}
 	for _, step := range steps {
@@ -71,14 +71,14 @@ func nodesStep(count int) string {
 	return fmt.Sprintf("%d nodes", count)
 }
 
-// remember stores the number of nodes and their ports, and removes the cluster.json of an earlier run. It runs before
+// saveSettings stores the number of nodes and their ports, and removes the cluster.json of an earlier run. It runs before
 // anything else is written, so that the next start recognizes the folder.
-func (l *launcher) remember(count int) error {
+func (l *launcher) saveSettings(count int) error {
 	m := l.folder.saved
 	m.Nodes = count
-	m.Ports = l.site.ports
+	m.Ports = l.config.ports
 	m.TLS = m.TLS || l.options.TLS
-	if l.folder.fresh {
+	if l.folder.isNew {
 		m.FundingETH = l.options.initialETH()
 	}
 	if m.GenesisTime == 0 {
@@ -87,37 +87,37 @@ func (l *launcher) remember(count int) error {
 	if err := l.folder.save(m); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(l.folder.in(ClusterFileName)); err != nil {
+	if err := os.RemoveAll(l.folder.pathTo(ClusterFileName)); err != nil {
 		return fmt.Errorf("remove the old %s: %w", ClusterFileName, err)
 	}
 	return nil
 }
 
 func (l *launcher) openSecrets(context.Context) (err error) {
-	s := l.site
-	s.funding, err = openFunding(l.folder, "funding")
+	cfg := l.config
+	cfg.funding, err = openFunding(l.folder, "funding")
 	if err != nil {
 		return err
 	}
 	// Only a funding account with a limited balance needs a faucet.
 	if l.folder.saved.FundingETH > 0 {
-		s.faucet, err = openFunding(l.folder, faucetFolder)
+		cfg.faucet, err = openFunding(l.folder, faucetFolder)
 		if err != nil {
 			return err
 		}
 	}
-	s.tokens, err = openTokens(l.folder)
+	cfg.tokens, err = openTokens(l.folder)
 	if err != nil {
 		return err
 	}
 	if l.folder.saved.TLS {
-		s.tls, err = openCertificates(l.folder, l.folder.saved.Nodes)
+		cfg.tls, err = openCertificates(l.folder, l.folder.saved.Nodes)
 		if err != nil {
 			return err
 		}
 	}
-	s.KEK = l.folder.in("kek")
-	if _, err := keepFile(s.KEK, randomHex); err != nil {
+	cfg.KEK = l.folder.pathTo("kek")
+	if _, err := readOrCreateFile(cfg.KEK, randomHex); err != nil {
 		return fmt.Errorf("key-encryption key: %w", err)
 	}
 	return nil
@@ -125,23 +125,23 @@ func (l *launcher) openSecrets(context.Context) (err error) {
 
 func (l *launcher) startChain(ctx context.Context) error {
 	chain, err := devchain.Start(ctx, devchain.Config{
-		Dir:       l.folder.in("chain"),
-		RPCAddr:   address(l.site.ports.Chain),
-		Funded:    l.site.funding.Address,
+		Dir:       l.folder.pathTo("chain"),
+		RPCAddr:   loopbackAddress(l.config.ports.Chain),
+		Funded:    l.config.funding.Address,
 		FundedETH: l.folder.saved.FundingETH,
-		Faucet:    l.site.faucet.Address,
+		Faucet:    l.config.faucet.Address,
 		Logger:    slog.New(slog.NewTextHandler(l.console.lines(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if errors.Is(err, devchain.ErrListen) {
-		return fmt.Errorf("--%s: %w; %s", flagChainPort, err, otherPort)
+		return fmt.Errorf("--%s: %w; %s", flagChainPort, err, otherPortAdvice)
 	}
 	if err != nil {
 		return err
 	}
 	l.chain = chain
-	l.site.chain = ClusterChain{
+	l.config.chain = ClusterChain{
 		RPC: chain.RPC(), ChainID: chain.ChainID(), DepositContract: chain.DepositContract().Hex(),
-		ForkVersion: fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: l.site.funding.Address.Hex(),
+		ForkVersion: fmt.Sprintf("0x%x", devchain.ForkVersion), FundedAddress: l.config.funding.Address.Hex(),
 	}
 	return nil
 }
@@ -153,25 +153,25 @@ func (l *launcher) startNodes(ctx context.Context) error {
 	if err := awaitReady(ctx, l.nodes); err != nil {
 		return err
 	}
-	if _, err := awaitMembers(ctx, l.site); err != nil || l.folder.fresh {
+	if _, err := awaitMembers(ctx, l.config); err != nil || l.folder.isNew {
 		return err
 	}
-	return awaitReports(ctx, l.site)
+	return awaitReports(ctx, l.config)
 }
 
 // initSeed sets the seed of a new cluster. The mnemonic is stored before it is submitted, so that an
 // interrupted start continues with the same one.
 func (l *launcher) initSeed(ctx context.Context) error {
-	installed, err := seedInstalled(ctx, l.site)
+	installed, err := seedInstalled(ctx, l.config)
 	if err != nil {
 		return err
 	}
 	if !installed {
-		mnemonic := []string{"--mnemonic-out", l.site.mnemonic(), "--yes"}
-		if exists(l.site.mnemonic()) {
-			mnemonic = []string{"--mnemonic-file", l.site.mnemonic(), "--yes"}
+		mnemonic := []string{"--mnemonic-out", l.config.mnemonicPath(), "--yes"}
+		if exists(l.config.mnemonicPath()) {
+			mnemonic = []string{"--mnemonic-file", l.config.mnemonicPath(), "--yes"}
 		}
-		if err := l.client(ctx, l.site.tokens.Admin, "init", mnemonic...); err != nil {
+		if err := l.runClientCommand(ctx, l.config.tokens.Admin, "init", mnemonic...); err != nil {
 			return err
 		}
 	}
@@ -179,13 +179,13 @@ func (l *launcher) initSeed(ctx context.Context) error {
 }
 
 // seedInstalled reports whether the cluster has a seed. It repeats the request until the leader answers.
-func seedInstalled(ctx context.Context, s *site) (bool, error) {
-	c, err := s.newClient(s.tokens.Admin, s.apiURLs()...)
+func seedInstalled(ctx context.Context, cfg *clusterConfig) (bool, error) {
+	c, err := cfg.newClient(cfg.tokens.Admin, cfg.apiURLs()...)
 	if err != nil {
 		return false, err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var installed bool
 	var last error
@@ -204,13 +204,13 @@ func seedInstalled(ctx context.Context, s *site) (bool, error) {
 // allocate runs `keysteward allocate` for example pod i. A pod that has got its keystores is left alone, because the user
 // may have released or retired its keys since.
 func (l *launcher) allocate(ctx context.Context, i int) error {
-	pod, out := l.site.example(i)
+	pod, out := l.config.examplePod(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]
 	if exists(out) {
 		if keys, err := keystore.Check(out, layout); err == nil && len(keys) > 0 {
 			return nil
 		}
 	}
-	return l.client(ctx, l.site.tokens.Operator, "allocate",
-		"--pod", pod, "--keys", strconv.Itoa(keysPerExample), "--out", out, "--layout", string(layout), "--timeout", exampleTime)
+	return l.runClientCommand(ctx, l.config.tokens.Operator, "allocate",
+		"--pod", pod, "--keys", strconv.Itoa(keysPerExample), "--out", out, "--layout", string(layout), "--timeout", exampleTimeout)
 }

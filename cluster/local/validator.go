@@ -23,8 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// validatorKeys is the number of keys of an example validator.
-const validatorKeys = 2
+// keysPerValidator is the number of keys of an example validator.
+const keysPerValidator = 2
 
 const validatorHelp = `Simulate a validator whose keys stay in the cluster: in every slot, the remote signer
 signs its attestations. There is no beacon node, so the votes are for nothing.
@@ -103,9 +103,9 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	if err != nil {
 		return nil, fmt.Errorf("%w: is the cluster running?", err)
 	}
-	f := &folder{path: dir}
-	path := f.in("validators", name+".json")
-	text, err := keepFile(path, func() (string, error) {
+	f := &dataFolder{path: dir}
+	path := f.pathTo("validators", name+".json")
+	text, err := readOrCreateFile(path, func() (string, error) {
 		pod, err := NewValidatorPod(ctx, cluster, name)
 		if err != nil {
 			return "", err
@@ -154,7 +154,7 @@ func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 	}); err != nil {
 		return pod, fmt.Errorf("feature level: %w", err)
 	}
-	request := wire.AllocationRequest{Namespace: defaultNamespace, Pod: name, PodUID: pod.UID, Keys: validatorKeys, RemoteSigner: true}
+	request := wire.AllocationRequest{Namespace: defaultNamespace, Pod: name, PodUID: pod.UID, Keys: keysPerValidator, RemoteSigner: true}
 	for {
 		got, _, err := c.Allocate(ctx, request, 20*time.Second)
 		if err != nil {

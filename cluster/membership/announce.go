@@ -48,7 +48,7 @@ func (a announcement) proto() *fsmpb.Member {
 
 // keepAnnounced runs until the context ends. It sends this node's announcement to the leader whenever the node's record in
 // the replicated state differs from the announcement.
-func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
+func keepAnnounced(ctx context.Context, cfg Config, p *peerProtocol) error {
 	self := announcement{ID: cfg.Node.ID(), Name: cfg.Node.Name(), Raft: cfg.Link.Advertised(), API: cfg.API, Terms: cfg.Terms}
 	if err := self.check(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
 	}
 }
 
-func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement) error {
+func announceOnce(ctx context.Context, n *node.Node, p *peerProtocol, self announcement) error {
 	status := n.Status()
 	if status.LeaderID == self.ID {
 		return p.recordMember(ctx, self)
@@ -82,7 +82,7 @@ func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement
 	return node.ErrNotLeader
 }
 
-func (p *peers) serveAnnounce(w http.ResponseWriter, r *http.Request) {
+func (p *peerProtocol) serveAnnounce(w http.ResponseWriter, r *http.Request) {
 	var a announcement
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&a); err != nil {
 		http.Error(w, "malformed announcement", http.StatusBadRequest)
@@ -110,10 +110,10 @@ var (
 
 // These are the limits of an announcement. maxKeys is a number of keys, and the others are in bytes.
 const (
-	maxURL    = 2048
-	maxTerms  = 1024
-	maxKeys   = 16
-	maxPublic = 1024
+	maxURL             = 2048
+	maxDepositSettings = 1024
+	maxKeys            = 16
+	maxPublicKey       = 1024
 )
 
 var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
@@ -128,7 +128,7 @@ func (a announcement) check() error {
 	if !strings.HasPrefix(a.ID, a.Name+"-") {
 		return fmt.Errorf("%w: node ID %.100q does not match the name %.100q", errAnnouncement, a.ID, a.Name)
 	}
-	if len(a.Terms) > maxTerms || strings.ContainsFunc(a.Terms, func(r rune) bool { return r < ' ' || r > '~' }) {
+	if len(a.Terms) > maxDepositSettings || strings.ContainsFunc(a.Terms, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return fmt.Errorf("%w: invalid deposit settings %.100q", errAnnouncement, a.Terms)
 	}
 	if _, _, err := net.SplitHostPort(a.Raft); err != nil {
@@ -142,7 +142,7 @@ func (a announcement) checkKeys() error {
 		return fmt.Errorf("%w: %d key-encryption keys", errAnnouncement, len(a.Keys))
 	}
 	for _, k := range a.Keys {
-		if !keyID.MatchString(k.ID) || len(k.Public) > maxPublic {
+		if !keyID.MatchString(k.ID) || len(k.Public) > maxPublicKey {
 			return fmt.Errorf("%w: invalid key-encryption key %.100q with %d bytes", errAnnouncement, k.ID, len(k.Public))
 		}
 	}
@@ -151,7 +151,7 @@ func (a announcement) checkKeys() error {
 
 // authenticate checks that a member announces only itself. The sender's certificate must be valid both for the member's
 // current address and for the announced address.
-func (p *peers) authenticate(ctx context.Context, a announcement) error {
+func (p *peerProtocol) authenticate(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (p *peers) authenticate(ctx context.Context, a announcement) error {
 
 // recordMember proposes a command that stores an announcement in the replicated state. It accepts only members of the Raft
 // configuration, because API clients send their credentials to the stored URL.
-func (p *peers) recordMember(ctx context.Context, a announcement) error {
+func (p *peerProtocol) recordMember(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (p *peers) recordMember(ctx context.Context, a announcement) error {
 	return fmt.Errorf("record %q: %w", a.ID, errNotMember)
 }
 
-// firstLevelWait limits how long a silent founder keeps a new cluster from becoming ready.
+// firstLevelWait limits how long a silent initial member keeps a new cluster from becoming ready.
 const firstLevelWait = 30 * time.Second
 
 var errLevelUnknown = errors.New("has not reported its feature level")
@@ -203,7 +203,7 @@ var errLevelUnknown = errors.New("has not reported its feature level")
 // raiseFirstLevel raises the feature level of a new cluster before the member with this ID gets its first record. Members can
 // report ready as soon as their leader has a record. In the opposite order, a new cluster would look ready while it still
 // refuses most commands.
-func (p *peers) raiseFirstLevel(ctx context.Context, id string) error {
+func (p *peerProtocol) raiseFirstLevel(ctx context.Context, id string) error {
 	view := p.node.View()
 	if view.Meta().GetFeatureLevel() > 0 || view.Member(id) != nil {
 		return nil
@@ -215,14 +215,14 @@ func (p *peers) raiseFirstLevel(ctx context.Context, id string) error {
 	}
 	for _, peer := range status.Peers {
 		unheard := peer.ID != status.NodeID && peer.Lag < 0
-		if unheard && time.Since(p.firstLevelAwaited()) < firstLevelWait {
+		if unheard && time.Since(p.firstLevelWaitStart()) < firstLevelWait {
 			return fmt.Errorf("%s %w", peer.ID, errLevelUnknown)
 		}
 	}
 	return p.raiseFeatureLevel(ctx, status)
 }
 
-func (p *peers) announce(ctx context.Context, address string, a announcement) error {
+func (p *peerProtocol) announce(ctx context.Context, address string, a announcement) error {
 	body, err := json.Marshal(a)
 	if err != nil {
 		return fmt.Errorf("announce: %w", err)

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// Peer is the name and address of a node. It usually describes a founder: one of the nodes that bootstrap the cluster.
+// Peer is the name and address of a node. It usually describes an initial member: one of the nodes that bootstrap the cluster.
 type Peer struct {
 	Name string
 	// Raft is the peer's address, in the form host:port.
@@ -42,46 +42,46 @@ func ParsePeers(list []string) ([]Peer, error) {
 	return peers, nil
 }
 
-// describe formats the list of founders (the nodes that bootstrap the cluster) as text. Nodes compare these texts to verify
+// formatPeers formats the list of initial members as text. Nodes compare these texts to verify
 // that they have the same list.
-func describe(founders []Peer) string {
-	list := make([]string, len(founders))
-	for i, f := range founders {
+func formatPeers(initialMembers []Peer) string {
+	list := make([]string, len(initialMembers))
+	for i, f := range initialMembers {
 		list[i] = f.Name + "=" + f.Raft
 	}
 	return strings.Join(list, ",")
 }
 
-func (p *peers) isFounder() bool {
-	return slices.ContainsFunc(p.founders, func(f Peer) bool { return f.Name == p.node.Name() })
+func (p *peerProtocol) isInitialMember() bool {
+	return slices.ContainsFunc(p.initialMembers, func(f Peer) bool { return f.Name == p.node.Name() })
 }
 
-// bootstrap creates the cluster once all founders (the nodes listed in --peers) have answered that they have no state. Only
-// the first founder, which is the one with the lowest ordinal, creates it. The result says what this node is waiting for.
+// bootstrap creates the cluster once all initial members (the nodes listed in --peers) have answered that they have no state. Only
+// the first initial member, which is the one with the lowest ordinal, creates it. The result says what this node is waiting for.
 //
-// While a founder is unreachable, bootstrap waits. If a founder has state, a cluster already exists, and this node asks to
-// join it. So the first founder never creates a second cluster after losing its disk. All founders must have the same list
-// of founders, because otherwise two nodes could each consider themselves the first. Other nodes that match the founders'
-// [Pattern] are asked too, because a cluster that has grown may no longer contain any of its founders.
-func (s *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
-	v := s.survey(ctx)
+// While an initial member is unreachable, bootstrap waits. If an initial member has state, a cluster already exists, and this node asks to
+// join it. So the first initial member never creates a second cluster after losing its disk. All initial members must have the same list
+// of initial members, because otherwise two nodes could each consider themselves the first. Other nodes that match the initial members'
+// [Pattern] are asked too, because a cluster that has grown may no longer contain any of its initial members.
+func (d *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
+	v := d.runSurvey(ctx)
 	f := v.decide()
-	switch first := s.founders[0].Name; {
+	switch first := d.initialMembers[0].Name; {
 	case len(f.withState) > 0:
-		reason, err := s.requestJoin(ctx, node.Configuration{})
+		reason, err := d.requestJoin(ctx, node.Configuration{})
 		return f.withState[0].Name + " already has data: " + reason, err
 	case f.waiting != "":
 		return notBootstrapped + f.waiting, nil
 	case v.objection() != "":
-		return notBootstrapped + v.objection(), s.stopIfObjecting(ctx)
-	case first != s.node.Name():
+		return notBootstrapped + v.objection(), d.stopIfObjecting(ctx)
+	case first != d.node.Name():
 		return notBootstrapped + "waiting for " + first + " to bootstrap it", nil
 	}
-	if problem := s.confirmReplicas(ctx, v); problem != "" {
+	if problem := d.confirmReplicas(ctx, v); problem != "" {
 		return notBootstrapped + problem, nil
 	}
-	s.log.Info("bootstrapping cluster", "members", len(f.servers))
-	return "", s.node.Bootstrap(f.servers)
+	d.log.Info("bootstrapping cluster", "members", len(f.servers))
+	return "", d.node.Bootstrap(f.servers)
 }
 
 const notBootstrapped = "cluster not bootstrapped yet: "

@@ -25,14 +25,14 @@ type Config struct {
 	Terms string
 	// Keys returns the known key-encryption keys of this node. It may be nil.
 	Keys func() []*fsmpb.KeyEncryptionKey
-	// Founders are the nodes that bootstrap a new cluster. Other nodes can join later if their names and addresses match the
-	// founders' [Pattern].
+	// Founders are the initial members: the nodes that bootstrap a new cluster. Other nodes can join later if their names and addresses match the
+	// initial members' [Pattern].
 	Founders []Peer
 	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0 means no limit.
 	MaxFeatureLevel uint32
 	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
-	// Resolver tells members from names that exist only through a wildcard in the DNS search list. If
+	// Resolver distinguishes members from names that exist only through a wildcard in the DNS search list. If
 	// it is nil, such names keep a new cluster from being bootstrapped.
 	Resolver Resolver
 	// Report receives the result of the readiness check. It may be nil.
@@ -60,8 +60,8 @@ func (c Config) keys() []*fsmpb.KeyEncryptionKey {
 
 // Cluster manages a node's membership. All methods except Run carry out operator requests and are safe for concurrent use.
 type Cluster struct {
-	cfg   Config
-	peers *peers
+	cfg      Config
+	protocol *peerProtocol
 }
 
 // New returns the membership of an open node. Nothing happens before [Cluster.Run] is called.
@@ -69,22 +69,22 @@ func New(cfg Config) *Cluster {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Cluster{cfg: cfg, peers: newPeers(cfg)}
+	return &Cluster{cfg: cfg, protocol: newPeerProtocol(cfg)}
 }
 
 // Run answers requests from other members, and bootstraps or joins the cluster. While this node is the leader, Run also
 // manages the members. It returns when the context ends.
 func (c *Cluster) Run(ctx context.Context) error {
 	cfg := c.cfg
-	p := c.peers
-	g, within := errgroup.WithContext(ctx)
-	g.Go(func() error { return p.serve(within, cfg.Link.PeerListener()) })
-	g.Go(func() error { return discover(within, p) })
-	g.Go(func() error { return locateMembers(within, p) })
-	g.Go(func() error { return reconcile(within, p) })
-	g.Go(func() error { return keepAnnounced(within, cfg, p) })
-	g.Go(func() error { return queryMembers(within, p) })
-	g.Go(func() error { return checkMembers(within, p) })
+	p := c.protocol
+	g, groupCtx := errgroup.WithContext(ctx)
+	g.Go(func() error { return p.serve(groupCtx, cfg.Link.PeerListener()) })
+	g.Go(func() error { return discover(groupCtx, p) })
+	g.Go(func() error { return locateMembers(groupCtx, p) })
+	g.Go(func() error { return reconcile(groupCtx, p) })
+	g.Go(func() error { return keepAnnounced(groupCtx, cfg, p) })
+	g.Go(func() error { return queryMembers(groupCtx, p) })
+	g.Go(func() error { return checkMembers(groupCtx, p) })
 	if err := g.Wait(); err != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("cluster: %w", err)
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// apis returns the API URLs in a node's state by member name.
-func apis(p *testNode) map[string]string {
+// apiURLsOf returns the API URLs in a node's state by member name.
+func apiURLsOf(p *testNode) map[string]string {
 	m := make(map[string]string)
 	for member := range p.node.View().Members() {
 		m[member.GetName()] = member.GetApiUrl()
@@ -41,8 +41,8 @@ func TestLowestOrdinalBootstrapsCluster(t *testing.T) {
 		leader(t, list...)
 		want := map[string]string{"n1": "http://n1.test:80", "n2": "http://n2.test:80", "n10": "http://n10.test:80"}
 		for _, p := range list {
-			eventually(t, "all APIs are known on "+p.name, func() bool { return len(apis(p)) == 3 })
-			require.Equal(t, want, apis(p))
+			eventually(t, "all APIs are known on "+p.name, func() bool { return len(apiURLsOf(p)) == 3 })
+			require.Equal(t, want, apiURLsOf(p))
 			require.Equal(t, list[0].node.View().Meta().GetClusterId(), p.node.View().Meta().GetClusterId())
 		}
 		require.True(t, list[1].journal.Has("bootstrapping cluster"))
@@ -59,7 +59,7 @@ func TestLowestOrdinalBootstrapsCluster(t *testing.T) {
 		})
 		eventually(t, "followers know the leader's API", func() bool {
 			for _, p := range list {
-				if s := p.node.Status(); s.LeaderAPI == "" || s.LeaderAPI != apis(p)[leader(t, list...).name] {
+				if s := p.node.Status(); s.LeaderAPI == "" || s.LeaderAPI != apiURLsOf(p)[leader(t, list...).name] {
 					return false
 				}
 			}
@@ -68,8 +68,8 @@ func TestLowestOrdinalBootstrapsCluster(t *testing.T) {
 	})
 }
 
-// terms returns the deposit settings in a node's state by member name.
-func terms(p *testNode) map[string]string {
+// depositSettingsOf returns the deposit settings in a node's state by member name.
+func depositSettingsOf(p *testNode) map[string]string {
 	m := make(map[string]string)
 	for member := range p.node.View().Members() {
 		m[member.GetName()] = member.GetDepositSettings()
@@ -81,20 +81,20 @@ func TestChangedDepositSettingsAreAnnounced(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		list[0].terms = "amount=1"
-		list[1].terms = "amount=1"
+		list[0].depositSettings = "amount=1"
+		list[1].depositSettings = "amount=1"
 		for _, p := range list {
 			p.up()
 		}
 		requireTerms := func(p *testNode, want map[string]string) {
-			eventually(t, "settings on "+p.name, func() bool { return maps.Equal(want, terms(p)) })
+			eventually(t, "settings on "+p.name, func() bool { return maps.Equal(want, depositSettingsOf(p)) })
 		}
 		for _, p := range list {
 			requireTerms(p, map[string]string{"n1": "amount=1", "n2": "amount=1", "n3": ""})
 		}
 		for i, now := range []string{"", "amount=2"} { // none, and changed ones
 			list[i].down()
-			list[i].terms = now
+			list[i].depositSettings = now
 			list[i].up()
 		}
 		requireTerms(list[2], map[string]string{"n1": "", "n2": "amount=2", "n3": ""})
@@ -111,7 +111,7 @@ func TestChangedAPIAddressIsAnnounced(t *testing.T) {
 		for _, p := range list {
 			p.up()
 		}
-		eventually(t, "all APIs are known", func() bool { return len(apis(list[2])) == 3 })
+		eventually(t, "all APIs are known", func() bool { return len(apiURLsOf(list[2])) == 3 })
 		id := list[0].node.View().Meta().GetClusterId()
 		for _, p := range list {
 			p.down()
@@ -121,14 +121,14 @@ func TestChangedAPIAddressIsAnnounced(t *testing.T) {
 			p.up()
 		}
 		for _, p := range list {
-			eventually(t, "the new URL is known on "+p.name, func() bool { return apis(p)["n2"] == "https://moved.test" })
+			eventually(t, "the new URL is known on "+p.name, func() bool { return apiURLsOf(p)["n2"] == "https://moved.test" })
 			require.Equal(t, id, p.node.View().Meta().GetClusterId(), "bootstrapped again")
-			require.Equal(t, "http://n1.test:80", apis(p)["n1"])
+			require.Equal(t, "http://n1.test:80", apiURLsOf(p)["n1"])
 		}
 	})
 }
 
-func TestClusterWaitsForUnreachableFounder(t *testing.T) {
+func TestClusterWaitsForUnreachableInitialMember(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -142,10 +142,10 @@ func TestClusterWaitsForUnreachableFounder(t *testing.T) {
 	})
 }
 
-// surveyed returns what the first node waits for.
-func surveyed(t *testing.T, list []*testNode) string {
+// bootstrapWaitReason returns what the first node waits for.
+func bootstrapWaitReason(t *testing.T, list []*testNode) string {
 	t.Helper()
-	f := (&discovery{peers: newPeers(list[0].config())}).survey(t.Context()).decide()
+	f := (&discovery{peerProtocol: newPeerProtocol(list[0].config())}).runSurvey(t.Context()).decide()
 	if len(f.withState) > 0 {
 		return f.withState[0].Name + " already has data"
 	}
@@ -179,13 +179,13 @@ func TestReasonNotToBootstrap(t *testing.T) {
 				tc.change(list)
 				answering, stop := context.WithCancel(t.Context())
 				done := make(chan error, 1)
-				p := newPeers(list[0].config())
+				p := newPeerProtocol(list[0].config())
 				go func() { done <- p.serve(answering, list[0].link.PeerListener()) }()
 				eventually(t, "the other answers", func() bool {
-					_, err := p.identity(t.Context(), list[1].address)
+					_, err := p.fetchIdentity(t.Context(), list[1].address)
 					return err == nil
 				})
-				waiting := surveyed(t, list)
+				waiting := bootstrapWaitReason(t, list)
 				if tc.want == "" {
 					require.Empty(t, waiting)
 				} else {
@@ -207,7 +207,7 @@ func TestNodeDoesNotBootstrapIfAnotherHasItsAddress(t *testing.T) {
 		list[0].open()
 		twin[0].up() // same name and list, another disk
 		eventually(t, "it reports that", func() bool {
-			return strings.Contains(surveyed(t, list), "another node answers") || twin[0].node.HasState()
+			return strings.Contains(bootstrapWaitReason(t, list), "another node answers") || twin[0].node.HasState()
 		})
 		require.False(t, list[0].node.HasState())
 	})
@@ -237,12 +237,12 @@ func TestInvalidAnnouncementsAreRejected(t *testing.T) {
 		list := testNodes(t, "n1")
 		p := list[0]
 		p.up()
-		eventually(t, "its own API is known", func() bool { return len(apis(p)) == 1 })
+		eventually(t, "its own API is known", func() bool { return len(apiURLsOf(p)) == 1 })
 		id := p.node.ID()
 		link := rafttest.Link(t, rafttest.Address(), "", nil)
 		t.Cleanup(func() { _ = link.Close() })
 		require.Equal(t, http.StatusBadRequest, post(t, link, p.address, []byte("{")))
-		t.Cleanup(func() { assert.Len(t, apis(p), 1) })
+		t.Cleanup(func() { assert.Len(t, apiURLsOf(p), 1) })
 		for name, tc := range map[string]struct {
 			a    announcement
 			want int
@@ -257,13 +257,13 @@ func TestInvalidAnnouncementsAreRejected(t *testing.T) {
 			"split header":     {announcement{id, "n1", p.address, "http://x\r\nSet-Cookie: a=b", "", nil}, http.StatusBadRequest},
 			"long URL":         {announcement{id, "n1", p.address, "http://" + strings.Repeat("x", maxURL), "", nil}, http.StatusBadRequest},
 			"terms of lines":   {announcement{id, "n1", p.address, "http://x", "a\nb", nil}, http.StatusBadRequest},
-			"long terms":       {announcement{id, "n1", p.address, "http://x", strings.Repeat("x", maxTerms+1), nil}, http.StatusBadRequest},
+			"long terms":       {announcement{id, "n1", p.address, "http://x", strings.Repeat("x", maxDepositSettings+1), nil}, http.StatusBadRequest},
 			"with a key": {
 				announcement{id, "n1", p.address, "http://moved.test", "", []announcedKey{{"tpm:0011223344556677", []byte("public")}}}, http.StatusOK,
 			},
 			"key of no kind": {announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"0011223344556677", nil}}}, http.StatusBadRequest},
 			"large key": {
-				announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"tpm:0011223344556677", make([]byte, maxPublic+1)}}},
+				announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"tpm:0011223344556677", make([]byte, maxPublicKey+1)}}},
 				http.StatusBadRequest,
 			},
 			"many keys": {
@@ -335,7 +335,7 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 			p.up()
 		}
 		l := leader(t, list...)
-		eventually(t, "all are known", func() bool { return len(apis(l)) == 3 })
+		eventually(t, "all are known", func() bool { return len(apiURLsOf(l)) == 3 })
 		var sender, victim *testNode
 		for _, p := range list {
 			switch {
@@ -358,7 +358,7 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 		require.Equal(t, http.StatusForbidden,
 			announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: victim.address, API: "http://evil.test"}))
 		require.True(t, l.journal.Has("announcement rejected"))
-		for _, api := range apis(l) {
+		for _, api := range apiURLsOf(l) {
 			require.NotEqual(t, "http://evil.test", api)
 		}
 		own := announcement{ID: sender.node.ID(), Name: sender.name, Raft: sender.address, API: "http://moved.test"}
@@ -369,7 +369,7 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 	})
 }
 
-func TestFounderReportsInvalidCertificates(t *testing.T) {
+func TestInitialMemberReportsInvalidCertificates(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		ca := pkitest.NewAuthority(t, "Raft CA")
@@ -382,8 +382,8 @@ func TestFounderReportsInvalidCertificates(t *testing.T) {
 		require.False(t, list[0].node.HasState())
 
 		list = testNodes(t, "n1", "n2")
-		for i, founders := range [][]string{{"127.0.0.1:1"}, {"n2.example:1"}} {
-			list[i].security = &link.Security{Certificates: certificates(t, ca, "127.0.0.1"), Founders: founders}
+		for i, initialMembers := range [][]string{{"127.0.0.1:1"}, {"n2.example:1"}} {
+			list[i].security = &link.Security{Certificates: certificates(t, ca, "127.0.0.1"), Founders: initialMembers}
 			list[i].up()
 		}
 		eventually(t, "it is logged", func() bool { return list[0].journal.Has("rejected this node's certificate") })

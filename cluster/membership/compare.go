@@ -38,8 +38,8 @@ var errNoMajority = errors.New("members differ without a majority")
 
 // checkMembers does two jobs while this node is the leader. It raises the cluster's feature level once all members support a
 // higher one. It also proposes checkpoints, at which the members compare hashes to verify that their states agree.
-func checkMembers(ctx context.Context, p *peers) error {
-	c := &comparison{}
+func checkMembers(ctx context.Context, p *peerProtocol) error {
+	c := &hashComparison{}
 	logged := ""
 	for {
 		status := p.node.Status()
@@ -74,7 +74,7 @@ func commonFeatureLevel(members []node.Peer) uint32 {
 	return slices.MinFunc(members, func(a, b node.Peer) int { return int(a.FeatureLevel) - int(b.FeatureLevel) }).FeatureLevel
 }
 
-func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error {
+func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status) error {
 	level := commonFeatureLevel(status.Peers)
 	if p.maxLevel > 0 {
 		level = min(level, p.maxLevel)
@@ -94,10 +94,10 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 	return nil
 }
 
-// comparison tracks the leader's periodic check that all members have the same state. The leader proposes checkpoint commands.
+// hashComparison tracks the leader's periodic check that all members have the same state. The leader proposes checkpoint commands.
 // When a member applies one, it saves a mark: the log index and its running hash at that point. The leader then compares the
 // marks.
-type comparison struct {
+type hashComparison struct {
 	// last is the time of the last checkpoint.
 	last time.Time
 	// waits counts how many checks in a row have found that too few members had reported their hash for the last checkpoint.
@@ -110,7 +110,7 @@ type comparison struct {
 // compareHashes makes the members verify that their states agree. Each member keeps a running hash of the applied log entries
 // and their outcomes. compareHashes proposes a new checkpoint, which carries the hash that a majority of the voters had at
 // the previous one. A member that had a different hash stops when it applies the new checkpoint, even if it is the leader.
-func (p *peers) compareHashes(ctx context.Context, status node.Status, c *comparison) error {
+func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c *hashComparison) error {
 	meta := p.node.View().Meta()
 	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {
 		return nil
@@ -136,7 +136,7 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 	}
 	if confirmed != nil {
 		c.final = confirmed.GetIndex() + 1
-		p.report.compared.Store(confirmed.GetIndex())
+		p.report.comparedIndex.Store(confirmed.GetIndex())
 		p.log.Debug("members compared", "index", confirmed.GetIndex(), "hash", hex.EncodeToString(confirmed.GetHash()))
 	}
 	return nil

@@ -77,7 +77,7 @@ func TestNewClusterIsReadyOnlyAtItsFeatureLevel(t *testing.T) {
 	})
 }
 
-func TestNewClusterWaitsForTheFeatureLevelOfASlowFounder(t *testing.T) {
+func TestNewClusterWaitsForTheFeatureLevelOfASlowInitialMember(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -91,11 +91,11 @@ func TestNewClusterWaitsForTheFeatureLevelOfASlowFounder(t *testing.T) {
 		list[0].start()
 		list[1].start()
 		for _, p := range list[:2] {
-			eventually(t, p.name+" announces itself", func() bool { return len(apis(p)) > 0 || p.journal.Has("has not reported its feature level") })
-			require.Empty(t, apis(p))
+			eventually(t, p.name+" announces itself", func() bool { return len(apiURLsOf(p)) > 0 || p.journal.Has("has not reported its feature level") })
+			require.Empty(t, apiURLsOf(p))
 		}
 		list[2].up()
-		eventually(t, "a member is recorded", func() bool { return len(apis(list[0])) > 0 })
+		eventually(t, "a member is recorded", func() bool { return len(apiURLsOf(list[0])) > 0 })
 		require.EqualValues(t, fsm.FeatureLevel, list[0].node.View().Meta().GetFeatureLevel())
 	})
 }
@@ -134,11 +134,11 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 		lead := leader(t, list...)
 		eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
 		report := new(Report)
-		c := new(comparison)
+		c := new(hashComparison)
 		changed := lead.node.View().Meta().GetAppliedIndex()
 		eventually(t, "a round that logs nothing, with all entries compared", func() bool {
 			lead = leader(t, list...)
-			p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
+			p := newPeerProtocol(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
 			before := lead.node.View().Meta().GetAppliedIndex()
 			c.waits = 0 // rounds are faster here than the members' reports
 			err := p.compareHashes(t.Context(), lead.node.Status(), c)
@@ -163,7 +163,7 @@ func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 		}
 		status.Peers[2].FeatureLevel = 0
 		before := lead.node.View().Meta().GetFeatureLevel()
-		require.NoError(t, newPeers(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
+		require.NoError(t, newPeerProtocol(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
 		require.GreaterOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), before)
 		require.LessOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), uint32(fsm.FeatureLevel))
 	})
@@ -172,7 +172,7 @@ func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 func TestNodeIsNotReadyIfMembersDifferWithoutMajority(t *testing.T) {
 	t.Parallel()
 	r := &Report{}
-	r.set("")
+	r.setReason("")
 	require.True(t, r.Check().OK)
 	r.setDivergence("n1 has 61, n2 has 62")
 	require.False(t, r.Check().OK)

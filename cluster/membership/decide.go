@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// joinContext is what a leader knows when it decides a join request.
-type joinContext struct {
+// leaderView is what a leader knows when it decides a join request.
+type leaderView struct {
 	clusterID string
 	// previousClusterID is set if a backup of another cluster was restored into this one. It is the ID that this cluster had
 	// before the restore. Nodes that have been unreachable since the restore still use this ID.
@@ -15,9 +15,9 @@ type joinContext struct {
 	config            node.Configuration
 	// level is the cluster's feature level.
 	level uint32
-	// founders are the nodes that bootstrap the cluster. They, and the nodes that match pattern, can join without an operator.
-	founders []Peer
-	pattern  Pattern
+	// initialMembers are the nodes that bootstrap the cluster. They, and the nodes that match pattern, can join without an operator.
+	initialMembers []Peer
+	pattern        Pattern
 	// replicaCount is the configured number of replicas. It is negative if unknown.
 	replicaCount int
 	ordinal      func(name string) (int, bool)
@@ -27,6 +27,8 @@ type joinContext struct {
 	alive map[string]bool
 }
 
+// joinAction is the change of the Raft configuration that a join request needs. The zero value
+// means none.
 type joinAction struct {
 	// remove is the ID that the joining node had before it lost its disk. That member must be removed before the node is
 	// added.
@@ -37,21 +39,21 @@ type joinAction struct {
 const maxMembers = 9
 
 // decideJoin decides about a join request. It does not verify the node's address, so the caller must do that before it acts.
-func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
+func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
 	}
 	m, member := c.config.Find(q.ID)
 	switch {
 	case q.ClusterID != "" && q.ClusterID != c.clusterID && q.ClusterID != c.previousClusterID:
-		return answer(verdictOther, "%s has data of cluster %s, but this is cluster %s", q.ID, q.ClusterID, c.clusterID)
+		return answer(verdictOtherCluster, "%s has data of cluster %s, but this is cluster %s", q.ID, q.ClusterID, c.clusterID)
 	case member && m.Address != q.Raft:
 		return answer(verdictRefused, "%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s",
 			q.ID, m.Address, q.Raft)
 	case member:
 		return answer(verdictMember, "")
 	case q.HasState && !q.Joining && q.ClusterID == "":
-		return answer(verdictOther, "%s is not a member of cluster %s and has data of an unknown cluster", q.ID, c.clusterID)
+		return answer(verdictOtherCluster, "%s is not a member of cluster %s and has data of an unknown cluster", q.ID, c.clusterID)
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
@@ -67,7 +69,7 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 
 // decideAddition decides how to add a node that is allowed to join. It checks the node's feature level, and compares the
 // node's name and address with those of the existing members.
-func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
+func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
 	}
@@ -99,12 +101,12 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 
 // canJoin reports whether a node is allowed to join. That is the case if an operator is adding the node, if the node is
 // listed in --peers or matches the naming pattern of that list, or if it has the name and address of a member.
-func (c *joinContext) canJoin(q joinRequest) bool {
+func (c *leaderView) canJoin(q joinRequest) bool {
 	p := Peer{Name: q.Name, Raft: q.Raft}
 	if c.invited || c.pattern.Matches(p) {
 		return true
 	}
-	for _, f := range c.founders {
+	for _, f := range c.initialMembers {
 		if f == p {
 			return true
 		}
@@ -117,7 +119,7 @@ func (c *joinContext) canJoin(q joinRequest) bool {
 	return false
 }
 
-func (c *joinContext) withinReplicas(name string) bool {
+func (c *leaderView) withinReplicas(name string) bool {
 	if c.replicaCount < 0 || c.ordinal == nil {
 		return true
 	}
@@ -127,18 +129,18 @@ func (c *joinContext) withinReplicas(name string) bool {
 
 // removalProblem returns why a member cannot be removed now. After the removal, a majority of the remaining voters must be
 // reachable, or the cluster could not commit anything.
-func (c *joinContext) removalProblem(m node.Member) string {
+func (c *leaderView) removalProblem(m node.Member) string {
 	if !m.Voter {
 		return ""
 	}
-	rest := c.config.Without(m.ID)
+	remaining := c.config.Without(m.ID)
 	alive := 0
-	for _, r := range rest.Members {
+	for _, r := range remaining.Members {
 		if r.Voter && c.alive[r.ID] {
 			alive++
 		}
 	}
-	if voters := rest.Voters(); alive < voters/2+1 {
+	if voters := remaining.Voters(); alive < voters/2+1 {
 		return fmt.Sprintf("only %d of the other %d voters answer, which is not a majority", alive, voters)
 	}
 	return ""
@@ -147,7 +149,7 @@ func (c *joinContext) removalProblem(m node.Member) string {
 // promotionProblem returns why a member cannot become a voter yet. A voter that lags or does not answer would enlarge the
 // quorum without helping to reach it. id and err are the result of querying the member's address, and commit is the leader's
 // commit index at that time.
-func (c *joinContext) promotionProblem(m node.Member, id Identity, err error, commit uint64) string {
+func (c *leaderView) promotionProblem(m node.Member, id Identity, err error, commit uint64) string {
 	switch {
 	case err != nil:
 		return describeFailure(err)

@@ -20,7 +20,7 @@ import (
 func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		c := here(func(c *joinContext) { c.config.Members = nil })
+		c := exampleView(func(c *leaderView) { c.config.Members = nil })
 		for i := range rapid.IntRange(1, 8).Draw(t, "members") {
 			name := fmt.Sprintf("ks-%d", i)
 			m := node.Member{ID: name + "-0000000a", Address: name + ".p:1", Voter: rapid.Bool().Draw(t, "votes")}
@@ -81,10 +81,10 @@ func FuzzJoinRequest(f *testing.F) {
 			require.Less(t, len(err.Error()), 2000)
 			return
 		}
-		a, does := here(func(*joinContext) {}).decideJoin(q)
+		a, does := exampleView(func(*leaderView) {}).decideJoin(q)
 		require.NotEmpty(t, a.Verdict)
 		if does.add {
-			require.True(t, here(func(*joinContext) {}).canJoin(q))
+			require.True(t, exampleView(func(*leaderView) {}).canJoin(q))
 		}
 	})
 }
@@ -111,9 +111,9 @@ func TestReport(t *testing.T) {
 	t.Parallel()
 	var r Report
 	require.False(t, r.Check().OK, "not checked yet")
-	require.True(t, r.set("waits for n2"))
-	require.False(t, r.set("waits for n2"), "unchanged")
+	require.True(t, r.setReason("waits for n2"))
+	require.False(t, r.setReason("waits for n2"), "unchanged")
 	require.Equal(t, node.Check{Name: "cluster", Detail: "waits for n2"}, r.Check())
-	require.True(t, r.set(""))
+	require.True(t, r.setReason(""))
 	require.True(t, r.Check().OK)
 }

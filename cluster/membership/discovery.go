@@ -26,8 +26,9 @@ type rolloutAdvisor interface {
 	RolloutAdvice() string
 }
 
+// discovery is the state of the loop in [discover], which finds a working cluster for this node.
 type discovery struct {
-	*peers
+	*peerProtocol
 	// noLeaderSince is when this node noticed that it has no leader. It is zero while there is a leader.
 	noLeaderSince time.Time
 	// notMember is true if another member has answered that this node is not a member.
@@ -39,15 +40,15 @@ type discovery struct {
 
 // discover bootstraps or joins the cluster. After that, it reports the reason whenever this node has no leader. It runs
 // until the context ends.
-func discover(ctx context.Context, p *peers) error {
-	s := &discovery{peers: p}
+func discover(ctx context.Context, p *peerProtocol) error {
+	d := &discovery{peerProtocol: p}
 	for {
-		reason, err := s.step(ctx)
+		reason, err := d.step(ctx)
 		if err != nil {
 			return err
 		}
-		reason = s.withRolloutAdvice(reason)
-		if ctx.Err() == nil && p.report.set(reason) && reason != "" {
+		reason = d.withRolloutAdvice(reason)
+		if ctx.Err() == nil && p.report.setReason(reason) && reason != "" {
 			p.log.Info("no working cluster found", "reason", reason)
 		}
 		wait := discoveryInterval
@@ -61,8 +62,8 @@ func discover(ctx context.Context, p *peers) error {
 }
 
 // withRolloutAdvice appends the remedy if a stalled update can be why this node waits.
-func (s *discovery) withRolloutAdvice(reason string) string {
-	advisor, ok := s.scale.(rolloutAdvisor)
+func (d *discovery) withRolloutAdvice(reason string) string {
+	advisor, ok := d.scale.(rolloutAdvisor)
 	if !ok || reason == "" {
 		return reason
 	}
@@ -76,57 +77,57 @@ func (s *discovery) withRolloutAdvice(reason string) string {
 
 // step makes one attempt to bootstrap the cluster, join it, or find out why it has no leader. It returns a description of
 // what this node is waiting for.
-func (s *discovery) step(ctx context.Context) (waiting string, err error) {
-	config, err := s.node.Configuration()
+func (d *discovery) step(ctx context.Context) (waiting string, err error) {
+	config, err := d.node.Configuration()
 	if err != nil {
 		return "", nil //nolint:nilerr // the node is closing
 	}
-	self, member := config.Find(s.node.ID())
-	led := s.node.Status().ElectedID != ""
+	self, member := config.Find(d.node.ID())
+	hasLeader := d.node.Status().ElectedID != ""
 	switch {
 	case member && self.Voter:
-		if err := s.node.RecordJoined(); err != nil {
+		if err := d.node.RecordJoined(); err != nil {
 			return "", err
 		}
-		return s.noLeaderReason(ctx, config, led), nil
-	case member && led:
+		return d.noLeaderReason(ctx, config, hasLeader), nil
+	case member && hasLeader:
 		return "non-voting member: catching up", nil
-	case !s.node.HasState() && s.isFounder():
-		return s.bootstrap(ctx)
-	case !s.node.HasState():
-		s.probeOthers(ctx, s.replicaCount(ctx))
+	case !d.node.HasState() && d.isInitialMember():
+		return d.bootstrap(ctx)
+	case !d.node.HasState():
+		d.probeOthers(ctx, d.replicaCount(ctx))
 	}
-	return s.requestJoin(ctx, config)
+	return d.requestJoin(ctx, config)
 }
 
 // noLeaderReason returns why this member has no leader.
-func (s *discovery) noLeaderReason(ctx context.Context, config node.Configuration, led bool) string {
-	if led {
-		s.noLeaderSince = time.Time{}
+func (d *discovery) noLeaderReason(ctx context.Context, config node.Configuration, hasLeader bool) string {
+	if hasLeader {
+		d.noLeaderSince = time.Time{}
 		return ""
 	}
-	if s.noLeaderSince.IsZero() {
-		s.noLeaderSince = time.Now()
+	if d.noLeaderSince.IsZero() {
+		d.noLeaderSince = time.Now()
 	}
-	if time.Since(s.noLeaderSince) < noLeaderDelay {
-		return s.report.get() // It is too early to investigate, so keep reporting the previous reason.
+	if time.Since(d.noLeaderSince) < noLeaderDelay {
+		return d.report.currentReason() // It is too early to investigate, so keep reporting the previous reason.
 	}
-	if reason, err := s.requestJoin(ctx, config); err == nil && s.notMember {
+	if reason, err := d.requestJoin(ctx, config); err == nil && d.notMember {
 		return reason
 	}
-	return s.missingMembers(ctx, config)
+	return d.missingMembers(ctx, config)
 }
 
 // missingMembers describes members that are unreachable or lost their disks.
-func (s *discovery) missingMembers(ctx context.Context, config node.Configuration) string {
-	list := s.moveNotes(config)
+func (d *discovery) missingMembers(ctx context.Context, config node.Configuration) string {
+	list := d.moveNotes(config)
 	lost := 0
 	silent := 0
 	for _, m := range config.Members {
-		if m.ID == s.node.ID() {
+		if m.ID == d.node.ID() {
 			continue
 		}
-		id, err := s.identity(ctx, m.Address)
+		id, err := d.fetchIdentity(ctx, m.Address)
 		switch {
 		case err != nil:
 			list = append(list, fmt.Sprintf("%s at %s %s", m.ID, m.Address, describeFailure(err)))
@@ -153,46 +154,46 @@ func (s *discovery) missingMembers(ctx context.Context, config node.Configuratio
 }
 
 // requestJoin sends join requests to all nodes listed in --peers and to all known members.
-func (s *discovery) requestJoin(ctx context.Context, config node.Configuration) (waiting string, err error) {
-	s.notMember = false
+func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) (waiting string, err error) {
+	d.notMember = false
 	q := joinRequest{
-		ID: s.node.ID(), Name: s.node.Name(), Raft: s.address, HasState: s.node.HasState(), Joining: s.node.Joining(),
-		ClusterID: s.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
+		ID: d.node.ID(), Name: d.node.Name(), Raft: d.address, HasState: d.node.HasState(), Joining: d.node.Joining(),
+		ClusterID: d.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
 	}
-	answers, heard := s.askToJoin(ctx, config, q)
-	answers, err = ofOneCluster(answers, q.ClusterID)
+	answers, reasons := d.askToJoin(ctx, config, q)
+	answers, err = keepOneCluster(answers, q.ClusterID)
 	if err != nil {
 		return "cannot join: " + err.Error(), nil //nolint:nilerr // The node waits for the operator.
 	}
 	for _, a := range answers {
-		reason, decided, err := s.handleAnswer(q, a)
+		reason, decided, err := d.handleAnswer(q, a)
 		if err != nil || decided {
 			return reason, err
 		}
-		if reason != "" && !slices.Contains(heard, reason) {
-			heard = append(heard, reason)
+		if reason != "" && !slices.Contains(reasons, reason) {
+			reasons = append(reasons, reason)
 		}
 	}
-	return "cannot join: " + strings.Join(heard, "; "), nil
+	return "cannot join: " + strings.Join(reasons, "; "), nil
 }
 
 // askToJoin goes on until the leader of this node's own cluster has answered, because any address may now be another cluster's. It
 // also returns why nodes did not answer.
-func (s *discovery) askToJoin(ctx context.Context, config node.Configuration, q joinRequest) (answers []joinAnswer, failures []string) {
-	asked := map[string]bool{s.address: true}
-	for todo := s.joinAddresses(config); len(todo) > 0; todo = todo[1:] {
+func (d *discovery) askToJoin(ctx context.Context, config node.Configuration, q joinRequest) (answers []joinAnswer, failures []string) {
+	requests := map[string]bool{d.address: true}
+	for todo := d.joinAddresses(config); len(todo) > 0; todo = todo[1:] {
 		address := todo[0]
-		if asked[address] {
+		if requests[address] {
 			continue
 		}
-		asked[address] = true
-		a, err := s.join(ctx, address, q)
+		requests[address] = true
+		a, err := d.sendJoinRequest(ctx, address, q)
 		if err != nil {
 			failures = append(failures, "the node at "+address+" "+describeFailure(err))
 			continue
 		}
 		answers = append(answers, a)
-		if a.isDecision() && q.ClusterID != "" && a.Verdict != verdictOther {
+		if a.isDecision() && q.ClusterID != "" && a.Verdict != verdictOtherCluster {
 			break
 		}
 		if a.Leader != "" {
@@ -206,11 +207,11 @@ func (a joinAnswer) isDecision() bool {
 	return a.Verdict != verdictNoLeader && a.Verdict != verdictEmpty
 }
 
-// ofOneCluster drops the answers of other clusters. A node that has a cluster listens to another one only if no node of its own answers.
+// keepOneCluster drops the answers of other clusters. A node that has a cluster listens to another one only if no node of its own answers.
 // One that has none follows the cluster that most nodes name.
-func ofOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
+func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	if own != "" {
-		isForeign := func(a joinAnswer) bool { return a.Verdict == verdictOther }
+		isForeign := func(a joinAnswer) bool { return a.Verdict == verdictOtherCluster }
 		if slices.ContainsFunc(answers, func(a joinAnswer) bool { return a.ClusterID != "" && !isForeign(a) }) {
 			return slices.DeleteFunc(answers, isForeign), nil
 		}
@@ -230,14 +231,14 @@ func ofOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	return slices.DeleteFunc(answers, func(a joinAnswer) bool { return a.ClusterID != "" && a.ClusterID != ids[0] }), nil
 }
 
-func (s *discovery) joinAddresses(config node.Configuration) (list []string) {
-	for _, f := range s.founders {
+func (d *discovery) joinAddresses(config node.Configuration) (list []string) {
+	for _, f := range d.initialMembers {
 		list = append(list, f.Raft)
 	}
 	for _, m := range config.Members {
 		list = append(list, m.Address)
 	}
-	for _, n := range s.others {
+	for _, n := range d.others {
 		if n.hasState() {
 			list = append(list, n.Raft)
 		}
@@ -247,21 +248,21 @@ func (s *discovery) joinAddresses(config node.Configuration) (list []string) {
 
 // handleAnswer acts on another node's answer to this node's join request. It returns a text that tells the operator what this
 // node is waiting for. If decided is true, no other node needs to be asked.
-func (s *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, decided bool, err error) {
+func (d *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, decided bool, err error) {
 	switch a.Verdict {
 	case verdictInvited:
-		s.log.Info("joining cluster", "cluster", a.ClusterID)
-		return "joining cluster " + a.ClusterID, true, s.node.RecordJoining(a.ClusterID)
+		d.log.Info("joining cluster", "cluster", a.ClusterID)
+		return "joining cluster " + a.ClusterID, true, d.node.RecordJoining(a.ClusterID)
 	case verdictAdded, verdictMember:
 		return "member of cluster " + a.ClusterID + ": waiting for its leader", true, nil
 	case verdictRemoved:
-		s.notMember = true
+		d.notMember = true
 		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. To add it again as a new member, stop it, "+
 			"delete its data folder (its volume) and start it", a.ClusterID, a.Detail), true, nil
-	case verdictOther:
-		s.notMember = true
+	case verdictOtherCluster:
+		d.notMember = true
 		return fmt.Sprintf("%s. Nothing was changed. To discard this node's data%s, stop it and delete its data folder (its volume)",
-			a.Detail, ofCluster(q.ClusterID)), true, nil
+			a.Detail, clusterSuffix(q.ClusterID)), true, nil
 	case verdictRefused:
 		return "rejected: " + a.Detail, true, nil
 	case verdictWait:
@@ -271,7 +272,7 @@ func (s *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, de
 	return a.Detail, false, nil
 }
 
-func ofCluster(id string) string {
+func clusterSuffix(id string) string {
 	if id == "" {
 		return ""
 	}

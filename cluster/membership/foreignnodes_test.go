@@ -8,7 +8,7 @@ import (
 
 func TestJoiningNodeDoesNotFollowAForeignNodeThatAnswersFirst(t *testing.T) {
 	t.Parallel()
-	rejects := joinAnswer{Verdict: verdictOther, ClusterID: "b"}
+	rejects := joinAnswer{Verdict: verdictOtherCluster, ClusterID: "b"}
 	invites := joinAnswer{Verdict: verdictInvited, ClusterID: "b"}
 	follower := joinAnswer{Verdict: verdictNoLeader, ClusterID: "a"}
 	leader := joinAnswer{Verdict: verdictInvited, ClusterID: "a"}
@@ -22,10 +22,10 @@ func TestJoiningNodeDoesNotFollowAForeignNodeThatAnswersFirst(t *testing.T) {
 		"a new node follows most nodes":           {"", []joinAnswer{invites, follower, leader}, []joinAnswer{follower, leader}},
 		"no node has a cluster":                   {"", []joinAnswer{empty}, []joinAnswer{empty}},
 	} {
-		got, err := ofOneCluster(c.answers, c.own)
+		got, err := keepOneCluster(c.answers, c.own)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, got, name)
 	}
-	_, err := ofOneCluster([]joinAnswer{invites, leader}, "")
+	_, err := keepOneCluster([]joinAnswer{invites, leader}, "")
 	require.ErrorContains(t, err, "the clusters a and b")
 }

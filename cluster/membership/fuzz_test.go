@@ -40,7 +40,7 @@ func FuzzAnnouncement(f *testing.F) {
 		m := a.proto()
 		require.LessOrEqual(t, len(m.GetKeys()), maxKeys)
 		for _, k := range m.GetKeys() {
-			require.LessOrEqual(t, len(k.GetPublic()), maxPublic)
+			require.LessOrEqual(t, len(k.GetPublic()), maxPublicKey)
 		}
 	})
 }
@@ -58,11 +58,11 @@ func FuzzIdentity(f *testing.F) {
 	f.Add([]byte("\x00no"), 500)
 	f.Fuzz(func(t *testing.T, body []byte, status int) {
 		read := 0
-		p := &peers{http: &http.Client{Transport: answers(func(r *http.Request) (*http.Response, error) {
+		p := &peerProtocol{http: &http.Client{Transport: answers(func(r *http.Request) (*http.Response, error) {
 			endless := io.MultiReader(bytes.NewReader(body), strings.NewReader(strings.Repeat(" ", 1<<20)))
 			return &http.Response{StatusCode: status, Body: io.NopCloser(io.TeeReader(endless, counter{&read})), Request: r}, nil
 		})}}
-		if _, err := p.identity(t.Context(), "h:1"); err == nil {
+		if _, err := p.fetchIdentity(t.Context(), "h:1"); err == nil {
 			require.Equal(t, http.StatusOK, status)
 		}
 		require.LessOrEqual(t, read, maxPeerBody)

@@ -20,13 +20,13 @@ const (
 // Raft the index of the configuration that the decision was based on. If two changes run concurrently, Raft therefore
 // rejects one of them. A node repeats its request until it is a voter, so the next leader completes what this leader leaves
 // unfinished.
-func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
+func (p *peerProtocol) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 	if a, decided := p.answerAsFollower(q); decided {
 		return a
 	}
 	// Replacing a member takes two rounds: the first removes its old ID, and the second adds the new one.
 	for range 2 {
-		c, err := p.joinContext(ctx)
+		c, err := p.currentView(ctx)
 		if err != nil {
 			return joinAnswer{Verdict: verdictWait, Detail: err.Error()}
 		}
@@ -38,11 +38,11 @@ func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 			return joinAnswer{Verdict: verdictWait, ClusterID: c.clusterID, Detail: problem}
 		}
 		if action.remove == "" {
-			return p.add(q, c)
+			return p.addNonvoter(q, c)
 		}
 		failpoint.Reach(PointBeforeRemoval)
 		p.log.Warn("replacing member after disk loss", "old", action.remove, "new", q.ID)
-		if err := p.remove(ctx, action.remove, c); err != nil {
+		if err := p.removeMember(ctx, action.remove, c); err != nil {
 			return joinAnswer{Verdict: verdictWait, ClusterID: c.clusterID, Detail: err.Error()}
 		}
 		failpoint.Reach(PointAfterRemoval)
@@ -50,7 +50,7 @@ func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 	return joinAnswer{Verdict: verdictWait, Detail: "the configuration has changed meanwhile"}
 }
 
-func (p *peers) add(q joinRequest, c *joinContext) joinAnswer {
+func (p *peerProtocol) addNonvoter(q joinRequest, c *leaderView) joinAnswer {
 	if err := p.node.AddNonvoter(q.ID, q.Raft, c.config.Index); err != nil {
 		return joinAnswer{Verdict: verdictWait, ClusterID: c.clusterID, Detail: err.Error()}
 	}
@@ -58,9 +58,9 @@ func (p *peers) add(q joinRequest, c *joinContext) joinAnswer {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}
 }
 
-// remove removes a member, unless too few of the others answer now. A configuration takes effect before it is committed, so
+// removeMember removes a member, unless too few of the others answer now. A configuration takes effect before it is committed, so
 // a leader that has just lost its majority would otherwise be left with a change that it cannot complete.
-func (p *peers) remove(ctx context.Context, id string, c *joinContext) error {
+func (p *peerProtocol) removeMember(ctx context.Context, id string, c *leaderView) error {
 	p.refreshAlive(ctx, c)
 	member, _ := c.config.Find(id)
 	if problem := c.removalProblem(member); problem != "" {
@@ -73,7 +73,7 @@ func (p *peers) remove(ctx context.Context, id string, c *joinContext) error {
 }
 
 // deleteRecord deletes the replicated record with the member's API address and deposit settings.
-func (p *peers) deleteRecord(ctx context.Context, id string) error {
+func (p *peerProtocol) deleteRecord(ctx context.Context, id string) error {
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
 		Caller: fsmpb.ControllerCaller("members"),
 		Body:   fsmpb.BodyOf(&fsmpb.RemoveMember{NodeId: id}),
@@ -85,7 +85,7 @@ func (p *peers) deleteRecord(ctx context.Context, id string) error {
 }
 
 // answerAsFollower answers a join request if this node does not lead. On the leader, decided is false.
-func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
+func (p *peerProtocol) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	status := p.node.Status()
 	if status.IsLeader {
 		return a, false
@@ -97,7 +97,7 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 		a.Verdict = verdictEmpty
 	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID &&
 		q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
-		a.Verdict = verdictOther
+		a.Verdict = verdictOtherCluster
 		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s of cluster %s", q.ID, q.ClusterID, p.node.ID(), a.ClusterID)
 	default:
 		a.Verdict = verdictNoLeader
@@ -106,7 +106,7 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 				a.Leader = peer.Raft
 			}
 		}
-		a.Detail = p.report.get()
+		a.Detail = p.report.currentReason()
 		if a.Detail == "" && a.Leader == "" {
 			a.Detail = p.node.ID() + " knows no leader"
 		}
@@ -114,11 +114,11 @@ func (p *peers) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	return a, true
 }
 
-func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
+func (p *peerProtocol) currentView(ctx context.Context) (*leaderView, error) {
 	status := p.node.Status()
-	c := &joinContext{
+	c := &leaderView{
 		previousClusterID: p.node.View().Meta().GetRestore().GetReplacedCluster(), clusterID: p.node.View().Meta().GetClusterId(),
-		level: p.node.View().Meta().GetFeatureLevel(), founders: p.founders, pattern: p.pattern,
+		level: p.node.View().Meta().GetFeatureLevel(), initialMembers: p.initialMembers, pattern: p.pattern,
 		replicaCount: -1, alive: map[string]bool{p.node.ID(): true},
 	}
 	if c.clusterID == "" || !status.IsLeader {
@@ -145,8 +145,8 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 
 // verifyAddress checks that the joining node itself answers at its address. If the node that is being replaced still answers
 // there, the membership must not change.
-func (p *peers) verifyAddress(ctx context.Context, q joinRequest) (problem string) {
-	id, err := p.identity(ctx, q.Raft)
+func (p *peerProtocol) verifyAddress(ctx context.Context, q joinRequest) (problem string) {
+	id, err := p.fetchIdentity(ctx, q.Raft)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("%s at %s %s", q.ID, q.Raft, describeFailure(err))

@@ -19,7 +19,7 @@ type invitation struct {
 	Leader string `json:"leader"`
 }
 
-func (p *peers) serveInvitation(w http.ResponseWriter, r *http.Request) {
+func (p *peerProtocol) serveInvitation(w http.ResponseWriter, r *http.Request) {
 	var i invitation
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i); err != nil || i.ClusterID == "" ||
 		!clusterID.MatchString(i.ClusterID) {
@@ -44,13 +44,13 @@ func (p *peers) serveInvitation(w http.ResponseWriter, r *http.Request) {
 }
 
 // invitationProblem returns why this node cannot accept an invitation.
-func (p *peers) invitationProblem(i invitation) string {
+func (p *peerProtocol) invitationProblem(i invitation) string {
 	switch own := p.node.ClusterID(); {
 	case own == i.ClusterID && (p.node.Joining() || !p.node.HasState()):
 		return ""
 	case p.node.HasState():
 		return fmt.Sprintf("%s has data of cluster %s", p.node.ID(), own)
-	case p.isFounder():
+	case p.isInitialMember():
 		return p.node.ID() + " is a founder in its --peers and joins automatically"
 	case own != "":
 		return fmt.Sprintf("%s is joining cluster %s", p.node.ID(), own)
@@ -58,7 +58,7 @@ func (p *peers) invitationProblem(i invitation) string {
 	return ""
 }
 
-func (p *peers) invite(ctx context.Context, address, cluster string) error {
+func (p *peerProtocol) invite(ctx context.Context, address, cluster string) error {
 	body, err := json.Marshal(invitation{ClusterID: cluster, Leader: p.address})
 	if err != nil {
 		return fmt.Errorf("invite: %w", err)

@@ -16,6 +16,7 @@ import (
 
 const joinPath = "/peer/v1/join"
 
+// joinRequest is a node's request to become a member.
 type joinRequest struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
@@ -31,18 +32,19 @@ type joinRequest struct {
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
 }
 
+// verdict is the outcome of a join request.
 type verdict string
 
 const (
-	verdictMember   verdict = "member"        // The node is already a member.
-	verdictInvited  verdict = "invited"       // The node must ask again with this cluster's ID.
-	verdictAdded    verdict = "added"         // The node was added as a non-voting member.
-	verdictWait     verdict = "wait"          // The node must ask again later.
-	verdictNoLeader verdict = "no-leader"     // The node that was asked does not lead.
-	verdictEmpty    verdict = "empty"         // The node that was asked has no cluster either.
-	verdictRefused  verdict = "refused"       // An operator must change something first.
-	verdictOther    verdict = "other-cluster" // The node has data of another cluster.
-	verdictRemoved  verdict = "removed"       // The node is no longer a member.
+	verdictMember       verdict = "member"        // The node is already a member.
+	verdictInvited      verdict = "invited"       // The node must ask again with this cluster's ID.
+	verdictAdded        verdict = "added"         // The node was added as a non-voting member.
+	verdictWait         verdict = "wait"          // The node must ask again later.
+	verdictNoLeader     verdict = "no-leader"     // The node that was asked does not lead.
+	verdictEmpty        verdict = "empty"         // The node that was asked has no cluster either.
+	verdictRefused      verdict = "refused"       // An operator must change something first.
+	verdictOtherCluster verdict = "other-cluster" // The node has data of another cluster.
+	verdictRemoved      verdict = "removed"       // The node is no longer a member.
 )
 
 type joinAnswer struct {
@@ -73,7 +75,7 @@ func (q joinRequest) check() error {
 	return nil
 }
 
-func (p *peers) serveJoin(w http.ResponseWriter, r *http.Request) {
+func (p *peerProtocol) serveJoin(w http.ResponseWriter, r *http.Request) {
 	var q joinRequest
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&q); err != nil {
 		http.Error(w, errJoin.Error(), http.StatusBadRequest)
@@ -88,7 +90,7 @@ func (p *peers) serveJoin(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	p.noteClaim(r.Context(), q)
+	p.recordClaimedAddress(r.Context(), q)
 	answer := p.handleJoin(r.Context(), q)
 	p.logVerdict(q, answer)
 	w.Header().Set("Content-Type", "application/json")
@@ -96,18 +98,18 @@ func (p *peers) serveJoin(w http.ResponseWriter, r *http.Request) {
 }
 
 // logVerdict logs each verdict about a node once, since nodes repeat their requests.
-func (p *peers) logVerdict(q joinRequest, a joinAnswer) {
+func (p *peerProtocol) logVerdict(q joinRequest, a joinAnswer) {
 	switch a.Verdict {
 	case verdictMember, verdictInvited, verdictNoLeader, verdictEmpty:
 		return
-	case verdictAdded, verdictWait, verdictRefused, verdictOther, verdictRemoved:
+	case verdictAdded, verdictWait, verdictRefused, verdictOtherCluster, verdictRemoved:
 	}
 	p.mu.Lock()
-	logged := p.verdicts[q.Name] == q.ID+string(a.Verdict)+a.Detail
-	if len(p.verdicts) >= maxVerdicts {
-		clear(p.verdicts)
+	logged := p.loggedVerdicts[q.Name] == q.ID+string(a.Verdict)+a.Detail
+	if len(p.loggedVerdicts) >= maxVerdicts {
+		clear(p.loggedVerdicts)
 	}
-	p.verdicts[q.Name] = q.ID + string(a.Verdict) + a.Detail
+	p.loggedVerdicts[q.Name] = q.ID + string(a.Verdict) + a.Detail
 	p.mu.Unlock()
 	if !logged {
 		p.log.Info("join request", "node", q.ID, "address", q.Raft, "verdict", string(a.Verdict), "reason", a.Detail)
@@ -116,7 +118,7 @@ func (p *peers) logVerdict(q joinRequest, a joinAnswer) {
 
 const maxVerdicts = 64
 
-func (p *peers) join(ctx context.Context, address string, q joinRequest) (joinAnswer, error) {
+func (p *peerProtocol) sendJoinRequest(ctx context.Context, address string, q joinRequest) (joinAnswer, error) {
 	var a joinAnswer
 	body, err := json.Marshal(q)
 	if err != nil {

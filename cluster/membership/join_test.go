@@ -24,23 +24,23 @@ func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {
 			t.Parallel()
 			rafttest.Run(t, func(t *testing.T) {
 				list := testNodes(t, "n1", "n2", "n3")
-				list[0].terms = "amount=1"
-				list[1].terms = "amount=1"
-				list[2].terms = "amount=1"
-				founded(t, list)
+				list[0].depositSettings = "amount=1"
+				list[1].depositSettings = "amount=1"
+				list[2].depositSettings = "amount=1"
+				bootstrapAll(t, list)
 				cluster := list[0].node.View().Meta().GetClusterId()
 				lost := pick(list)
 				old := lost.node.ID()
 				rest := slices.DeleteFunc(slices.Clone(list), func(p *testNode) bool { return p == lost })
 				lost.down()
-				stop := writers(t, rest)
-				lost.terms = "amount=2"
+				stop := startWriters(t, rest)
+				lost.depositSettings = "amount=2"
 				lost.journal = new(logtest.Log)
 				lost.wipe()
 				require.NotEqual(t, old, lost.node.ID())
 				requireMembers(t, list...)
 				require.Equal(t, cluster, lost.node.View().Meta().GetClusterId())
-				require.Equal(t, map[string]string{"n1": terms(list[0])["n1"], "n2": terms(list[1])["n2"], "n3": terms(list[2])["n3"]}, terms(lost))
+				require.Equal(t, map[string]string{"n1": depositSettingsOf(list[0])["n1"], "n2": depositSettingsOf(list[1])["n2"], "n3": depositSettingsOf(list[2])["n3"]}, depositSettingsOf(lost))
 				require.Nil(t, rest[0].node.View().Member(old), "its record is deleted")
 				require.False(t, lost.journal.Has("bootstrapping cluster"))
 				stop()
@@ -56,7 +56,7 @@ func TestMembersStayAfterLossOfTheQuorum(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		voters := list[2].voters()
 		list[0].down()
 		list[1].down()
@@ -77,12 +77,12 @@ func TestMemberIsNotReplacedJustAfterASecondFailure(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(leader(t, list...))) == 0 })
 		// From here on, the leader keeps its last reports. The third member no longer answers queries, but Raft still runs on it,
 		// so that the leader's lease outlasts the test.
 		for _, p := range list {
-			p.rest()
+			p.stopMembership()
 		}
 		l := leader(t, list...)
 		voters := l.voters()
@@ -93,7 +93,7 @@ func TestMemberIsNotReplacedJustAfterASecondFailure(t *testing.T) {
 		}
 		var answer joinAnswer
 		eventually(t, "the leader decides", func() bool {
-			answer = leader(t, list...).cluster.peers.handleJoin(t.Context(), request)
+			answer = leader(t, list...).cluster.protocol.handleJoin(t.Context(), request)
 			return answer.Verdict == verdictAdded || strings.Contains(answer.Detail, "only 1 of the other 2 voters answer")
 		})
 		require.Equal(t, verdictWait, answer.Verdict)
@@ -119,7 +119,7 @@ func TestNextLeaderCompletesJoin(t *testing.T) {
 			t.Parallel()
 			rafttest.Run(t, func(t *testing.T) {
 				list := testNodes(t, "n1", "n2", "n3", "n4", "n5")
-				founded(t, list)
+				bootstrapAll(t, list)
 				l := leader(t, list...)
 				lost := list[0]
 				if lost == l {
@@ -146,30 +146,30 @@ func TestNodeRemovedWhileDownReportsItAndCausesNoElections(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3", "n4")
-		founded(t, list)
+		bootstrapAll(t, list)
 		l := leader(t, list...)
-		gone := list[3]
-		if gone == l {
-			gone = list[0]
+		removed := list[3]
+		if removed == l {
+			removed = list[0]
 		}
-		rest := slices.DeleteFunc(slices.Clone(list), func(p *testNode) bool { return p == gone })
-		id := gone.node.ID()
-		gone.down()
+		rest := slices.DeleteFunc(slices.Clone(list), func(p *testNode) bool { return p == removed })
+		id := removed.node.ID()
+		removed.down()
 		l = leader(t, rest...)
 		require.NoError(t, l.node.Remove(id, l.configuration().Index))
-		gone.up()
-		requireWaits(t, gone, "this node was removed from cluster "+l.node.View().Meta().GetClusterId())
-		requireWaits(t, gone, "delete its data folder")
+		removed.up()
+		requireWaits(t, removed, "this node was removed from cluster "+l.node.View().Meta().GetClusterId())
+		requireWaits(t, removed, "delete its data folder")
 		requireMembers(t, rest...)
 		term := leader(t, rest...).node.Status().Term
-		stop := writers(t, rest)
+		stop := startWriters(t, rest)
 		eventually(t, "it tried an election", func() bool {
-			return gone.journal.Has("starting election") || gone.journal.Has("not part of stable configuration")
+			return removed.journal.Has("starting election") || removed.journal.Has("not part of stable configuration")
 		})
 		stop()
 		require.Equal(t, term, leader(t, rest...).node.Status().Term, "no new elections")
-		require.Equal(t, id, gone.node.ID(), "its data is unchanged")
-		gone.wipe()
+		require.Equal(t, id, removed.node.ID(), "its data is unchanged")
+		removed.wipe()
 		requireMembers(t, list...)
 	})
 }
@@ -179,8 +179,8 @@ func TestNodeWithDataOfAnotherClusterChangesNothing(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
 		twins := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
-		founded(t, twins)
+		bootstrapAll(t, list)
+		bootstrapAll(t, twins)
 		ours := list[0].node.View().Meta().GetClusterId()
 		theirs := twins[0].node.View().Meta().GetClusterId()
 		require.NotEqual(t, ours, theirs)
@@ -203,12 +203,12 @@ func TestNodeWithDataOfAnotherClusterChangesNothing(t *testing.T) {
 func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		list, scale := replicas(t, 3, 5)
-		founded(t, list[:3])
+		list, scale := reserveReplicas(t, 3, 5)
+		bootstrapAll(t, list[:3])
 		list[3].up()
 		requireWaits(t, list[3], "n4 exceeds the configured number of replicas, 3")
 		scale.replicas.Store(5)
-		stop := writers(t, list[:4])
+		stop := startWriters(t, list[:4])
 		list[4].up()
 		requireMembers(t, list...)
 		stop()
@@ -228,7 +228,7 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 			}
 			return false
 		})
-		list[0].wipe() // added by a leader that is not a founder
+		list[0].wipe() // added by a leader that is not an initial member
 		requireMembers(t, list...)
 		scale.replicas.Store(3)
 		eventually(t, "leadership transferred", func() bool {
@@ -236,7 +236,7 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 			return l != list[3] && l != list[4]
 		})
 		require.Len(t, list[0].voters(), 5, "reachable members stay")
-		stop = writers(t, list[:3])
+		stop = startWriters(t, list[:3])
 		list[3].down()
 		list[4].down()
 		requireMembers(t, list[:3]...)
@@ -261,8 +261,8 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 func TestNodeOutsideThePatternOrWithoutCertificateCannotJoin(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		list, scale := replicas(t, 3, 5)
-		founded(t, list[:3])
+		list, scale := reserveReplicas(t, 3, 5)
+		bootstrapAll(t, list[:3])
 		scale.replicas.Store(5)
 		list[3].name = "other-4"
 		list[3].folder = t.TempDir()
@@ -270,7 +270,7 @@ func TestNodeOutsideThePatternOrWithoutCertificateCannotJoin(t *testing.T) {
 		requireWaits(t, list[3], "rejected: other-4 at "+list[3].address+" is not in --peers")
 		// n4 cannot send a request for n5, though both match the pattern.
 		q := joinRequest{ID: "n5-00000000", Name: "n5", Raft: list[4].address}
-		_, err := newPeers(list[3].config()).join(t.Context(), leader(t, list[:3]...).address, q)
+		_, err := newPeerProtocol(list[3].config()).sendJoinRequest(t.Context(), leader(t, list[:3]...).address, q)
 		require.ErrorContains(t, err, "not authenticated as a member")
 		require.Len(t, list[0].voters(), 3)
 		require.Len(t, list[0].configuration().Members, 3)
@@ -281,7 +281,7 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		l := leader(t, list...)
 		victim := list[0]
 		if victim == l {
@@ -291,7 +291,7 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 			ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
 		}
 		eventually(t, "the answer has the reason", func() bool {
-			a, err := newPeers(victim.config()).join(t.Context(), l.address, q)
+			a, err := newPeerProtocol(victim.config()).sendJoinRequest(t.Context(), l.address, q)
 			require.NoError(t, err)
 			require.Equal(t, verdictWait, a.Verdict) // also while the leader has not asked the others yet
 			return strings.Contains(a.Detail, victim.node.ID()+" answers at its address "+victim.address)
@@ -308,7 +308,7 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 		} {
 			bad := q
 			tc.change(&bad)
-			_, err := newPeers(victim.config()).join(t.Context(), l.address, bad)
+			_, err := newPeerProtocol(victim.config()).sendJoinRequest(t.Context(), l.address, bad)
 			require.ErrorContains(t, err, tc.want, name)
 		}
 	})

@@ -32,16 +32,16 @@ func eventually(t *testing.T, what string, ok func() bool) {
 
 // testNode is a name, address and folder with which nodes can be started and stopped.
 type testNode struct {
-	t       *testing.T
-	name    string
-	address string
-	folder  string
-	api     string
-	terms   string
-	peers   []string
-	scale   Scale
-	report  *Report
-	journal *logtest.Log
+	t               *testing.T
+	name            string
+	address         string
+	folder          string
+	api             string
+	depositSettings string
+	peers           []string
+	scale           Scale
+	report          *Report
+	journal         *logtest.Log
 	// security is nil without TLS.
 	security  *link.Security
 	objection error
@@ -106,10 +106,10 @@ func (p *testNode) open() {
 
 func (p *testNode) config() Config {
 	p.t.Helper()
-	founders, err := ParsePeers(p.peers)
+	initialMembers, err := ParsePeers(p.peers)
 	require.NoError(p.t, err)
 	return Config{
-		Node: p.node, Link: p.link, API: p.api, Terms: p.terms, Founders: founders, Scale: p.scale, Report: p.report,
+		Node: p.node, Link: p.link, API: p.api, Terms: p.depositSettings, Founders: initialMembers, Scale: p.scale, Report: p.report,
 		Objection: func() error { return p.objection },
 		Logger:    slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
@@ -131,8 +131,8 @@ func (p *testNode) start() {
 	go func() { p.done <- p.cluster.Run(ctx) }()
 }
 
-// rest stops the membership tasks; the node keeps running.
-func (p *testNode) rest() {
+// stopMembership stops the membership tasks; the node keeps running.
+func (p *testNode) stopMembership() {
 	p.t.Helper()
 	p.stop()
 	require.NoError(p.t, <-p.done)

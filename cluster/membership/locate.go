@@ -17,20 +17,20 @@ import (
 
 // locateMembers detects members, including this one, whose address differs from the one in the Raft configuration. It runs
 // until the context ends. It sends no requests while all known addresses agree.
-func locateMembers(ctx context.Context, p *peers) error {
+func locateMembers(ctx context.Context, p *peerProtocol) error {
 	// listed maps a node's name to its address according to --peers.
 	listed := make(map[string]string)
-	for _, peer := range slices.Concat(p.pattern.others(p.founders, maxOthers), p.founders) {
+	for _, peer := range slices.Concat(p.pattern.possibleMembers(p.initialMembers, maxOthers), p.initialMembers) {
 		listed[peer.Name] = peer.Raft
 	}
 	for {
 		// The error is ignored. It occurs only while the node closes, and config then has no members.
 		config, _ := p.node.Configuration()
-		var asked sync.WaitGroup
+		var requests sync.WaitGroup
 		for _, m := range config.Members {
-			asked.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
+			requests.Go(func() { p.locate(ctx, m, listed[m.Name()]) })
 		}
-		asked.Wait()
+		requests.Wait()
 		if err := sleep.For(ctx, discoveryInterval); err != nil {
 			return err
 		}
@@ -39,8 +39,8 @@ func locateMembers(ctx context.Context, p *peers) error {
 
 // locate checks whether member m has moved, and if so makes this node use the new address. It tries three addresses: the one
 // from --peers (listed), the one that the member gave in a join request, and the one in the Raft configuration.
-func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
-	v, _ := p.claimed.LoadAndDelete(m.ID)
+func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string) {
+	v, _ := p.claimedAddresses.LoadAndDelete(m.ID)
 	claimed, _ := v.(string)
 	if m.ID == p.node.ID() {
 		claimed = p.address
@@ -50,7 +50,7 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 		if address == "" || address == m.Address {
 			continue
 		}
-		id, err := p.identity(ctx, address)
+		id, err := p.fetchIdentity(ctx, address)
 		if err != nil || id.ID != m.ID {
 			continue
 		}
@@ -63,10 +63,10 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 		}
 	}
 	if obstacle != nil && v != nil {
-		p.claimed.LoadOrStore(m.ID, v)
+		p.claimedAddresses.LoadOrStore(m.ID, v)
 	}
-	was := p.obstacleOf(m)
-	p.unmoved.Store(m.ID, obstacle)
+	was := p.moveObstacleOf(m)
+	p.moveObstacles.Store(m.ID, obstacle)
 	if obstacle == nil || ctx.Err() != nil {
 		return
 	}
@@ -75,9 +75,9 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	}
 }
 
-// obstacleOf returns why this node does not use the member's new address, or nil.
-func (p *peers) obstacleOf(m node.Member) error {
-	v, _ := p.unmoved.Load(m.ID)
+// moveObstacleOf returns why this node does not use the member's new address, or nil.
+func (p *peerProtocol) moveObstacleOf(m node.Member) error {
+	v, _ := p.moveObstacles.Load(m.ID)
 	obstacle, _ := v.(error)
 	return obstacle
 }
@@ -88,8 +88,8 @@ func (p *peers) obstacleOf(m node.Member) error {
 // The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster beside
 // the original one. There is an exception if both addresses lead to the same process. The move is then accepted if named is
 // true and the process advertises the new address.
-func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (bool, error) {
-	old, err := p.identity(ctx, m.Address)
+func (p *peerProtocol) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (bool, error) {
+	old, err := p.fetchIdentity(ctx, m.Address)
 	switch {
 	case ctx.Err() != nil:
 		return false, fmt.Errorf("the check of %s was interrupted", m.Address)
@@ -105,20 +105,20 @@ func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, fou
 	return true, nil
 }
 
-// noteClaim remembers the new address in a member's join request as a hint for locate. The sender's certificate must also be
+// recordClaimedAddress remembers the new address in a member's join request as a hint for locate. The sender's certificate must also be
 // valid for the member's old address, so that no member can impersonate another.
-func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
+func (p *peerProtocol) recordClaimedAddress(ctx context.Context, q joinRequest) {
 	config, _ := p.node.Configuration()
 	if m, member := config.Find(q.ID); member && m.Address != q.Raft && verifySender(ctx, m.Address) == nil {
-		p.claimed.Store(m.ID, q.Raft)
+		p.claimedAddresses.Store(m.ID, q.Raft)
 	}
 }
 
 // moveNotes returns notes about changed addresses, which help to explain why this node has no leader. The notes say whether
 // this node has moved, and why this node does not use another member's new address.
-func (p *peers) moveNotes(config node.Configuration) (list []string) {
+func (p *peerProtocol) moveNotes(config node.Configuration) (list []string) {
 	for _, m := range config.Members {
-		if obstacle := p.obstacleOf(m); obstacle != nil {
+		if obstacle := p.moveObstacleOf(m); obstacle != nil {
 			list = append(list, obstacle.Error())
 		} else if m.ID == p.node.ID() && m.Stored != "" {
 			list = append(list, fmt.Sprintf("this node has moved from %s to %s: start all nodes with the new addresses in --peers, "+
@@ -129,14 +129,14 @@ func (p *peers) moveNotes(config node.Configuration) (list []string) {
 }
 
 // storeMove writes the new address of one moved member into the Raft configuration.
-func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
+func (rec *reconciler) storeMove(c *leaderView) (changed bool, err error) {
 	for _, m := range c.config.Members {
 		if m.Stored == "" {
 			continue
 		}
-		changed, err = t.node.StoreAddress(m, c.config.Index)
+		changed, err = rec.node.StoreAddress(m, c.config.Index)
 		if changed {
-			t.log.Info("new address of member stored", "node", m.ID, "old", m.Stored, "new", m.Address)
+			rec.log.Info("new address of member stored", "node", m.ID, "old", m.Stored, "new", m.Address)
 		}
 		if changed || err != nil {
 			break
@@ -148,22 +148,22 @@ func (t *reconciler) storeMove(c *joinContext) (changed bool, err error) {
 // move makes this node use the address that an operator has given for a member. The reconciler later writes the address into
 // the Raft configuration.
 func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, address string) error {
-	found, err := c.peers.identity(ctx, address)
+	found, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil || found.ID != m.ID || found.Raft != address {
 		return node.MembershipErrorf(node.CannotJoin, "%s is a member at %s, and does not advertise %s: check its --advertise-raft",
 			m.ID, m.Address, address)
 	}
-	if moved, err := c.peers.hasMoved(ctx, m, address, found, true); !moved {
+	if moved, err := c.protocol.hasMoved(ctx, m, address, found, true); !moved {
 		return node.MembershipErrorf(node.CannotJoin, "%v", err)
 	}
 	record := &fsmpb.Member{NodeId: m.ID, Name: m.Name()}
-	proto.Merge(record, c.peers.node.View().Member(m.ID))
+	proto.Merge(record, c.protocol.node.View().Member(m.ID))
 	record.RaftAddress = address
 	set := fsmpb.NewCommand(&fsmpb.SetMember{Member: record})
 	if err := c.propose(ctx, by, set); err != nil {
 		return err
 	}
-	c.peers.log.Info("member moved by operator", "node", m.ID, "old", m.Address, "new", address, "caller", by.Caller.GetName())
-	c.peers.node.UseAddress(m, address)
+	c.protocol.log.Info("member moved by operator", "node", m.ID, "old", m.Address, "new", address, "caller", by.Caller.GetName())
+	c.protocol.node.UseAddress(m, address)
 	return nil
 }

@@ -59,7 +59,7 @@ func TestAllMembersMove(t *testing.T) {
 				names := []string{"east", "south", "west"}
 				list := testNodesAt(t, []string{"127.0.31.1", "127.0.31.2", "127.0.31.3"}, names...)
 				configure(t, ca, list...)
-				founded(t, list)
+				bootstrapAll(t, list)
 				ids := idsOf(list...)
 				next := []string{list[1].address, list[2].address, list[0].address}
 				if how == "other hosts" {
@@ -90,7 +90,7 @@ func TestOneMemberMoves(t *testing.T) {
 		ca := pkitest.NewAuthority(t, "members")
 		list := testNodesAt(t, []string{"127.0.33.1", "127.0.33.2", "127.0.33.3"}, "east", "south", "west")
 		configure(t, ca, list...)
-		founded(t, list)
+		bootstrapAll(t, list)
 		moved := list[2]
 		moveTo := func(host string) {
 			moved.down()
@@ -117,7 +117,7 @@ func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 		ca := pkitest.NewAuthority(t, "members")
 		list := testNodesAt(t, []string{"127.0.34.1", "127.0.34.2", "127.0.34.3"}, "east", "south", "west")
 		configure(t, ca, list...)
-		founded(t, list)
+		bootstrapAll(t, list)
 		east := list[0]
 		west := list[2]
 		was := list[2].address
@@ -129,7 +129,7 @@ func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 			return strings.Contains(east.journal.String()+list[1].journal.String(), "is a member at "+was)
 		})
 		for _, p := range list[:2] {
-			_, claimed := p.cluster.peers.claimed.Load(west.node.ID())
+			_, claimed := p.cluster.protocol.claimedAddresses.Load(west.node.ID())
 			m, _ := p.configuration().Find(west.node.ID())
 			require.False(t, claimed)
 			require.Equal(t, was, m.Address)
@@ -151,15 +151,15 @@ func TestCopiesOfRunningMembersFormNoSecondCluster(t *testing.T) {
 				copies := testNodesAt(t, []string{"127.0.36.1", "127.0.36.2", "127.0.36.3"}, "east", "south", "west")
 				configure(t, ca, list...)
 				configure(t, ca, copies...)
-				founded(t, list)
+				bootstrapAll(t, list)
 				for i, p := range list {
 					p.down()
 					copies[i].folder = filepath.Join(t.TempDir(), "copy")
 					require.NoError(t, os.CopyFS(copies[i].folder, os.DirFS(p.folder)))
 					require.NoError(t, os.Chmod(copies[i].folder, 0o700))
 				}
-				founded(t, list)
-				writers(t, list)() // the copies are outdated
+				bootstrapAll(t, list)
+				startWriters(t, list)() // the copies are outdated
 				for _, p := range copies {
 					p.up()
 				}

@@ -30,18 +30,18 @@ func withOutsider(t *testing.T) []*testNode {
 	for _, p := range list {
 		p.peers = p.peers[:3]
 	}
-	founded(t, list[:3])
+	bootstrapAll(t, list[:3])
 	return list
 }
 
-// founded starts all nodes and waits until all are members.
-func founded(t *testing.T, list []*testNode) {
+// bootstrapAll starts all nodes and waits until all are members.
+func bootstrapAll(t *testing.T, list []*testNode) {
 	t.Helper()
 	for _, p := range list {
 		p.up()
 	}
 	for _, p := range list {
-		eventually(t, "all APIs are known on "+p.name, func() bool { return len(apis(p)) == len(list) })
+		eventually(t, "all APIs are known on "+p.name, func() bool { return len(apiURLsOf(p)) == len(list) })
 		eventually(t, p.name+" remembers its cluster", func() bool {
 			_, err := os.Stat(filepath.Join(p.folder, "cluster"))
 			return err == nil
@@ -117,8 +117,8 @@ func requireWaits(t *testing.T, p *testNode, text string) {
 // String implements fmt.Stringer, late enough for a message of a test.
 func (r *Report) String() string { return fmt.Sprint(r.Check()) }
 
-// writers writes until stop, which fails the test if writes no longer succeed.
-func writers(t *testing.T, list []*testNode) (stop func()) {
+// startWriters writes until stop, which fails the test if writes no longer succeed.
+func startWriters(t *testing.T, list []*testNode) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -130,8 +130,8 @@ func writers(t *testing.T, list []*testNode) (stop func()) {
 	running.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			n := nodes[i%len(nodes)]
-			within, end := context.WithTimeout(ctx, time.Second)
-			_, err := n.Propose(within, fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
+			groupCtx, end := context.WithTimeout(ctx, time.Second)
+			_, err := n.Propose(groupCtx, fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 1}))
 			end()
 			if err == nil {
 				done.Add(1)
@@ -155,7 +155,7 @@ type fakeScale struct {
 }
 
 func (f *fakeScale) Ordinal(name string) (int, bool) {
-	_, i, ok := ordinalOf(name)
+	_, i, ok := splitOrdinal(name)
 	return i - 1, ok && i > 0
 }
 
@@ -170,8 +170,8 @@ func (f *fakeScale) Wanted(context.Context) (int, error) {
 
 func (f *fakeScale) Confirmed(ctx context.Context) (int, error) { return f.Wanted(ctx) }
 
-// replicas reserves a series of nodes on separate hosts and with TLS. The first are founders.
-func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
+// reserveReplicas reserves a series of nodes on separate hosts and with TLS. The first are initial members.
+func reserveReplicas(t *testing.T, initialMembers, all int) ([]*testNode, *fakeScale) {
 	t.Helper()
 	var hosts, names []string
 	for i := range all {
@@ -181,12 +181,12 @@ func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	list := testNodesAt(t, hosts, names...)
 	scale := &fakeScale{}
-	scale.replicas.Store(int64(founders))
+	scale.replicas.Store(int64(initialMembers))
 	addresses := rafttest.Addresses(hosts...)
 	var peers []string
 	for i, p := range list {
 		p.address = addresses[i]
-		if i < founders {
+		if i < initialMembers {
 			peers = append(peers, p.name+"="+p.address)
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// objectionLinger is how long a founder that refuses to bootstrap still answers, so that the others learn the reason.
+// objectionLinger is how long an initial member that refuses to bootstrap still answers, so that the others learn the reason.
 const objectionLinger = 2 * time.Second
 
 // ownObjection returns the text of [Config.Objection], or "" if there is none or this node already has a cluster.
-func (p *peers) ownObjection() string {
+func (p *peerProtocol) ownObjection() string {
 	if p.objection == nil || p.node.HasState() {
 		return ""
 	}
@@ -22,9 +22,9 @@ func (p *peers) ownObjection() string {
 	return ""
 }
 
-// objection returns the first objection of a founder, or "".
-func (v survey) objection() string {
-	for _, n := range v.founders {
+// objection returns the first objection of an initial member, or "".
+func (s bootstrapSurvey) objection() string {
+	for _, n := range s.initialMembers {
 		if n.id.Objection != "" {
 			return n.Name + " refuses: " + n.id.Objection
 		}
@@ -33,9 +33,9 @@ func (v survey) objection() string {
 }
 
 // stopIfObjecting returns this node's objection as an error. Call it only once it is certain that no cluster exists: until the
-// other founders have answered, a new node cannot be told from a member whose disk was replaced.
-func (s *discovery) stopIfObjecting(ctx context.Context) error {
-	objection := s.ownObjection()
+// other initial members have answered, a new node cannot be distinguished from a member whose disk was replaced.
+func (d *discovery) stopIfObjecting(ctx context.Context) error {
+	objection := d.ownObjection()
 	if objection == "" {
 		return nil
 	}
@@ -50,17 +50,17 @@ func refusedBootstrap(objection string) error {
 }
 
 // CheckBootstrap returns [Config.Objection] if this node would bootstrap a cluster alone. It lets such a node fail before it
-// starts. With several founders, [Cluster.Run] fails once all have answered.
+// starts. With several initial members, [Cluster.Run] fails once all have answered.
 func (c *Cluster) CheckBootstrap(ctx context.Context) error {
-	s := &discovery{peers: c.peers}
-	objection := s.ownObjection()
-	if objection == "" || len(s.founders) != 1 || !s.isFounder() {
+	d := &discovery{peerProtocol: c.protocol}
+	objection := d.ownObjection()
+	if objection == "" || len(d.initialMembers) != 1 || !d.isInitialMember() {
 		return nil
 	}
-	v := survey{replicaCount: s.replicaCount(ctx)}
-	for _, other := range s.probeOthers(ctx, v.replicaCount) {
-		if other.hasState() || v.otherProblem(other, describe(s.founders)) != "" {
-			return nil // The cluster may have grown beyond its founder.
+	v := bootstrapSurvey{replicaCount: d.replicaCount(ctx)}
+	for _, other := range d.probeOthers(ctx, v.replicaCount) {
+		if other.hasState() || v.otherProblem(other, formatPeers(d.initialMembers)) != "" {
+			return nil // The cluster may have grown beyond its initial member.
 		}
 	}
 	return refusedBootstrap(objection)

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-func TestObjectionOfAnyFounderPreventsBootstrap(t *testing.T) {
+func TestObjectionOfAnyInitialMemberPreventsBootstrap(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
@@ -30,7 +30,7 @@ func TestObjectionDoesNotPreventReplacingDisk(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		for _, p := range list {
 			p.down()
 			p.objection = errors.New("wrong CA")

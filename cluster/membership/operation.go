@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-const failedTimeout = 5 * time.Second
+const recordFailureTimeout = 5 * time.Second
 
 // operation describes an operator's request for the audit record.
 type operation struct {
@@ -33,7 +33,7 @@ func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op ope
 // recordFailure adds an audit record that says that the operation failed or has an unknown outcome. If this node is no
 // longer the leader, the failure appears only in the node's log.
 func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op operation, reason error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), failedTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordFailureTimeout)
 	defer cancel()
 	code := "failed"
 	if errors.Is(reason, node.ErrUnknownOutcome) {
@@ -41,7 +41,7 @@ func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op opera
 	}
 	op.detail += ": " + reason.Error()
 	if err := c.propose(ctx, by, op.command(code)); err != nil {
-		c.peers.log.Warn("cannot record failed operation",
+		c.protocol.log.Warn("cannot record failed operation",
 			"action", op.action.Name(), "object", op.object, "reason", reason, "error", err)
 	}
 }

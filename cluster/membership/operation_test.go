@@ -18,12 +18,12 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		first := leader(t, list...)
 		from := first.node.ID()
 		eventually(t, "the feature level is raised", func() bool { return first.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(first)) == 0 })
-		require.NoError(t, err2(first.cluster.Transfer(t.Context(), alice(), "")))
+		require.NoError(t, errorOnly(first.cluster.Transfer(t.Context(), alice(), "")))
 		for _, p := range list {
 			eventually(t, "the record on "+p.name, func() bool {
 				actions := byOperator(p, from)
@@ -32,7 +32,7 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 		}
 
 		promotion := operation{auditaction.MemberPromote, "n9-00000000", "votes"}
-		require.NoError(t, led(t, list, func(l *testNode) error {
+		require.NoError(t, withLeader(t, list, func(l *testNode) error {
 			if err := l.cluster.recordOperation(t.Context(), alice(), promotion); err != nil {
 				return err
 			}
@@ -51,29 +51,29 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 	})
 }
 
-// The founders do not run membership's tasks, so the member is not promoted automatically.
+// The initial members do not run membership's tasks, so the member is not promoted automatically.
 func TestPromotionByOperatorIsAudited(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := withOutsider(t)
-		founders := list[:3]
+		initialMembers := list[:3]
 		west := list[3]
 		eventually(t, "operations can be audited", func() bool {
-			return founders[0].node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
+			return initialMembers[0].node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
 		})
-		for _, p := range founders {
-			p.rest()
+		for _, p := range initialMembers {
+			p.stopMembership()
 		}
 		west.up()
-		require.NoError(t, led(t, founders, func(l *testNode) error { return err2(l.cluster.Join(t.Context(), alice(), west.address)) }))
+		require.NoError(t, withLeader(t, initialMembers, func(l *testNode) error { return errorOnly(l.cluster.Join(t.Context(), alice(), west.address)) }))
 		id := west.node.ID()
 		promote := func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }
 		var err error
 		eventually(t, "it has caught up", func() bool {
-			require.NotContains(t, leader(t, founders...).voters(), id, "promoted automatically")
-			err = led(t, founders, promote)
-			kept, is := errors.AsType[*node.MembershipError](err)
-			return !is || kept.Code != node.NotCaughtUp
+			require.NotContains(t, leader(t, initialMembers...).voters(), id, "promoted automatically")
+			err = withLeader(t, initialMembers, promote)
+			isMembershipError, is := errors.AsType[*node.MembershipError](err)
+			return !is || isMembershipError.Code != node.NotCaughtUp
 		})
 		require.NoError(t, err)
 		for _, p := range list {
@@ -82,8 +82,8 @@ func TestPromotionByOperatorIsAudited(t *testing.T) {
 				return slices.Contains(byOperator(p, id), "member.promote r1")
 			})
 		}
-		acts := byOperator(leader(t, founders...), id)
-		require.NoError(t, led(t, founders, promote), "already a voter")
-		require.Equal(t, acts, byOperator(leader(t, founders...), id), "record without a change")
+		acts := byOperator(leader(t, initialMembers...), id)
+		require.NoError(t, withLeader(t, initialMembers, promote), "already a voter")
+		require.Equal(t, acts, byOperator(leader(t, initialMembers...), id), "record without a change")
 	})
 }

@@ -30,13 +30,13 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 	if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {
 		return joined, node.MembershipErrorf(node.CannotJoin, "invalid address %.100q: expected HOST:PORT", address)
 	}
-	err = c.retry(ctx, func(known *joinContext) error {
-		q, err := c.identify(ctx, address)
+	err = c.retryChange(ctx, func(view *leaderView) error {
+		q, err := c.joinRequestFor(ctx, address)
 		if err != nil {
 			return err
 		}
 		var member bool
-		joined, member = known.config.Find(q.ID)
+		joined, member = view.config.Find(q.ID)
 		if member && joined.Address == address {
 			return nil
 		}
@@ -45,18 +45,18 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 			joined.Address = address
 			return c.move(ctx, by, was, address)
 		}
-		if known.canJoin(q) {
+		if view.canJoin(q) {
 			joined, err = c.awaitJoin(ctx, q)
 			return err
 		}
 		joined = node.Member{ID: q.ID, Address: q.Raft}
-		return c.addInvited(ctx, by, known, q)
+		return c.addInvited(ctx, by, view, q)
 	})
 	return joined, err
 }
 
-func (c *Cluster) identify(ctx context.Context, address string) (joinRequest, error) {
-	id, err := c.peers.identity(ctx, address)
+func (c *Cluster) joinRequestFor(ctx context.Context, address string) (joinRequest, error) {
+	id, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil {
 		return joinRequest{}, node.MembershipErrorf(node.CannotJoin, "the node at %s %s: start it with --peers of this cluster and --invited",
 			address, describeFailure(err))
@@ -76,7 +76,7 @@ func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, er
 	ctx, cancel := context.WithTimeout(ctx, joinWait)
 	defer cancel()
 	for {
-		config, err := c.peers.node.Configuration()
+		config, err := c.protocol.node.Configuration()
 		if err != nil {
 			return node.Member{}, err
 		}
@@ -89,29 +89,29 @@ func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, er
 	}
 }
 
-func (c *Cluster) addInvited(ctx context.Context, by node.Requester, known *joinContext, q joinRequest) error {
+func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leaderView, q joinRequest) error {
 	if q.ClusterID == "" && !q.HasState {
-		q.ClusterID = known.clusterID
+		q.ClusterID = view.clusterID
 		q.Joining = true
 	}
-	known.invited = true
-	a, action := known.decideJoin(q)
+	view.invited = true
+	a, action := view.decideJoin(q)
 	if action == (joinAction{}) {
 		return node.MembershipErrorf(node.CannotJoin, "%s", a.Detail)
 	}
 	if action.remove != "" {
 		return node.MembershipErrorf(node.CannotJoin, "%s lost its disk: the node at its address replaces it automatically", action.remove)
 	}
-	if err := c.peers.invite(ctx, q.Raft, known.clusterID); err != nil {
+	if err := c.protocol.invite(ctx, q.Raft, view.clusterID); err != nil {
 		return node.MembershipErrorf(node.CannotJoin, "cannot add %s: it %s", q.ID, describeFailure(err))
 	}
 	if err := c.createRecord(ctx, by, node.Member{ID: q.ID, Address: q.Raft}); err != nil {
 		return err
 	}
-	if err := c.peers.node.AddNonvoter(q.ID, q.Raft, known.config.Index); err != nil {
+	if err := c.protocol.node.AddNonvoter(q.ID, q.Raft, view.config.Index); err != nil {
 		return err
 	}
-	c.peers.log.Info("non-voting member added by operator", "node", q.ID, "address", q.Raft, "caller", by.Caller.GetName())
+	c.protocol.log.Info("non-voting member added by operator", "node", q.ID, "address", q.Raft, "caller", by.Caller.GetName())
 	return nil
 }
 
@@ -119,16 +119,16 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, known *join
 // also fails if the cluster would tolerate fewer failures. A leader that is asked to remove itself transfers leadership and
 // returns [node.ErrNotLeader]. The other errors are the same as for [Cluster.Join].
 func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, force bool) error {
-	return c.retry(ctx, func(known *joinContext) error {
-		m, member := known.config.Find(id)
+	return c.retryChange(ctx, func(view *leaderView) error {
+		m, member := view.config.Find(id)
 		if !member {
 			return node.MembershipErrorf(node.NotMember, "%s is not a member of the cluster", id)
 		}
-		if err := known.checkRemoval(m, force); err != nil {
+		if err := view.checkRemoval(m, force); err != nil {
 			return err
 		}
-		if id == c.peers.node.ID() {
-			if _, err := c.transfer(ctx, by, known, ""); err != nil {
+		if id == c.protocol.node.ID() {
+			if _, err := c.transfer(ctx, by, view, ""); err != nil {
 				return err
 			}
 			return fmt.Errorf("remove %s: leadership transferred first: %w", id, node.ErrNotLeader)
@@ -139,16 +139,16 @@ func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, forc
 		if err := c.deleteRecord(ctx, by, id); err != nil {
 			return err
 		}
-		if err := c.peers.node.Remove(id, known.config.Index); err != nil {
+		if err := c.protocol.node.Remove(id, view.config.Index); err != nil {
 			return err
 		}
-		c.peers.log.Warn("member removed by operator", "node", id, "caller", by.Caller.GetName(), "force", force)
+		c.protocol.log.Warn("member removed by operator", "node", id, "caller", by.Caller.GetName(), "force", force)
 		return nil
 	})
 }
 
 // checkRemoval returns an error if an operator's request to remove m must be refused.
-func (c *joinContext) checkRemoval(m node.Member, force bool) error {
+func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 	if !m.Voter {
 		return nil
 	}
@@ -180,42 +180,42 @@ func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 // Promote makes a member a voter if it has caught up. The call is optional, because the leader soon promotes such a member
 // automatically. The errors are the same as for [Cluster.Join].
 func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) error {
-	return c.retry(ctx, func(known *joinContext) error {
-		m, member := known.config.Find(id)
+	return c.retryChange(ctx, func(view *leaderView) error {
+		m, member := view.config.Find(id)
 		switch {
 		case !member:
 			return node.MembershipErrorf(node.NotMember, "%s is not a member of the cluster", id)
 		case m.Voter:
 			return nil
 		}
-		identity, err := c.peers.identity(ctx, m.Address)
-		if problem := known.promotionProblem(m, identity, err, c.peers.node.Status().CommitIndex); problem != "" {
+		identity, err := c.protocol.fetchIdentity(ctx, m.Address)
+		if problem := view.promotionProblem(m, identity, err, c.protocol.node.Status().CommitIndex); problem != "" {
 			return node.MembershipErrorf(node.NotCaughtUp, "%s %s; it is promoted automatically once it has caught up", id, problem)
 		}
 		op := operation{auditaction.MemberPromote, id, "votes at " + m.Address}
 		if err := c.recordOperation(ctx, by, op); err != nil {
 			return err
 		}
-		if err := c.peers.node.Promote(id, m.Address, known.config.Index); err != nil {
+		if err := c.protocol.node.Promote(id, m.Address, view.config.Index); err != nil {
 			c.recordFailure(ctx, by, op, err)
 			return err
 		}
-		c.peers.log.Info("member promoted by operator", "node", id, "caller", by.Caller.GetName())
+		c.protocol.log.Info("member promoted by operator", "node", id, "caller", by.Caller.GetName())
 		return nil
 	})
 }
 
-// retry calls change with the current membership. If a concurrent membership change interferes, retry calls change again.
-func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) error {
+// retryChange calls change with the current membership. If a concurrent membership change interferes, retry calls change again.
+func (c *Cluster) retryChange(ctx context.Context, change func(*leaderView) error) error {
 	var err error
 	for range maxAttempts {
-		known, failed := c.peers.joinContext(ctx)
+		view, failed := c.protocol.currentView(ctx)
 		if failed != nil {
 			return failed
 		}
-		c.peers.refreshAlive(ctx, known)
-		err = change(known)
-		if _, kept := errors.AsType[*node.MembershipError](err); err == nil || kept ||
+		c.protocol.refreshAlive(ctx, view)
+		err = change(view)
+		if _, isMembershipError := errors.AsType[*node.MembershipError](err); err == nil || isMembershipError ||
 			errors.Is(err, node.ErrNotLeader) || errors.Is(err, node.ErrUnknownOutcome) || ctx.Err() != nil {
 			return err
 		}
@@ -226,7 +226,7 @@ func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) er
 // createRecord adds the member to the replicated state if it is missing there. This also writes an audit record with the
 // operator's name before the Raft configuration changes.
 func (c *Cluster) createRecord(ctx context.Context, by node.Requester, m node.Member) error {
-	if c.peers.node.View().Member(m.ID) != nil {
+	if c.protocol.node.View().Member(m.ID) != nil {
 		return nil
 	}
 	return c.propose(ctx, by, fsmpb.NewCommand(&fsmpb.SetMember{
@@ -241,6 +241,6 @@ func (c *Cluster) deleteRecord(ctx context.Context, by node.Requester, id string
 func (c *Cluster) propose(ctx context.Context, by node.Requester, cmd *fsmpb.Command) error {
 	cmd.Caller = by.Caller
 	cmd.RequestId = by.RequestID
-	_, err := c.peers.node.Propose(ctx, cmd)
+	_, err := c.protocol.node.Propose(ctx, cmd)
 	return err
 }

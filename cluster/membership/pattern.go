@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Pattern is the naming scheme of the founders, which are the nodes that bootstrap the cluster. It matches nodes whose name
-// and address differ from a founder's only in the ordinal. For example, with the founders ks-0=ks-0.peers:8300 and
+// Pattern is the naming scheme of the initial members, which are the nodes that bootstrap the cluster. It matches nodes whose name
+// and address differ from an initial member's only in the ordinal. For example, with the initial members ks-0=ks-0.peers:8300 and
 // ks-1=ks-1.peers:8300, it matches ks-2 at ks-2.peers:8300. The zero Pattern matches nothing.
 type Pattern struct {
 	// name is the part of a node's name before the ordinal.
@@ -20,16 +20,16 @@ type Pattern struct {
 
 // PatternOf derives the naming pattern from the nodes that bootstrap the cluster. It returns the zero Pattern if their names
 // do not end in ordinals, or if it is unclear which part of their host names is the ordinal.
-func PatternOf(founders []Peer) Pattern {
-	if len(founders) == 0 {
+func PatternOf(initialMembers []Peer) Pattern {
+	if len(initialMembers) == 0 {
 		return Pattern{}
 	}
-	base, _, ok := ordinalOf(founders[0].Name)
+	base, _, ok := splitOrdinal(initialMembers[0].Name)
 	if !ok {
 		return Pattern{}
 	}
 	fits := func(p Pattern) bool {
-		for _, f := range founders {
+		for _, f := range initialMembers {
 			if !p.Matches(f) {
 				return false
 			}
@@ -37,7 +37,7 @@ func PatternOf(founders []Peer) Pattern {
 		return true
 	}
 	var found []Pattern
-	for _, p := range candidates(base, founders[0]) {
+	for _, p := range candidatePatterns(base, initialMembers[0]) {
 		if fits(p) {
 			found = append(found, p)
 		}
@@ -54,9 +54,9 @@ func PatternOf(founders []Peer) Pattern {
 	return found[0]
 }
 
-// candidates returns the naming patterns that could have produced the host name of f. There is one for each occurrence of the
+// candidatePatterns returns the naming patterns that could have produced the host name of f. There is one for each occurrence of the
 // node's ordinal. For example, ks-1 at ks-1.zone1 gives ks-N.zone1 and ks-1.zoneN.
-func candidates(base string, f Peer) (list []Pattern) {
+func candidatePatterns(base string, f Peer) (list []Pattern) {
 	host, port, err := net.SplitHostPort(f.Raft)
 	if err != nil {
 		return nil
@@ -75,7 +75,7 @@ func candidates(base string, f Peer) (list []Pattern) {
 
 // Matches reports whether a node's name and address match the pattern.
 func (p Pattern) Matches(node Peer) bool {
-	base, ordinal, ok := ordinalOf(node.Name)
+	base, ordinal, ok := splitOrdinal(node.Name)
 	host, port, err := net.SplitHostPort(node.Raft)
 	return p.known && ok && err == nil && base == p.name && port == p.port && host == p.before+strconv.Itoa(ordinal)+p.after
 }
@@ -94,8 +94,8 @@ func (p Pattern) MatchesHost(host string) bool {
 	return ok
 }
 
-// ordinalOf splits ks-12 into ks- and 12.
-func ordinalOf(name string) (base string, ordinal int, ok bool) {
+// splitOrdinal splits ks-12 into ks- and 12.
+func splitOrdinal(name string) (base string, ordinal int, ok bool) {
 	base = strings.TrimRight(name, "0123456789")
 	ordinal, ok = parseOrdinal(name[len(base):])
 	return base, ordinal, ok

@@ -65,18 +65,18 @@ func TestPatternMatchesPodsOfOneStatefulSetOnly(t *testing.T) {
 			name := set + "-" + strconv.Itoa(i)
 			return Peer{Name: name, Raft: name + "." + domain + ":8300"}
 		}
-		var founders []Peer
+		var initialMembers []Peer
 		for i := range rapid.IntRange(1, 5).Draw(t, "founders") {
-			founders = append(founders, pod(set, i))
+			initialMembers = append(initialMembers, pod(set, i))
 		}
-		p := PatternOf(founders)
+		p := PatternOf(initialMembers)
 		more := rapid.IntRange(0, maxOrdinal).Draw(t, "ordinal")
 		if !p.Matches(pod(set, more)) || !p.MatchesHost(set+"-"+strconv.Itoa(more)+"."+domain) {
-			t.Fatalf("%+v does not fit %+v", pod(set, more), founders)
+			t.Fatalf("%+v does not fit %+v", pod(set, more), initialMembers)
 		}
 		other := label.Filter(func(s string) bool { return s != set }).Draw(t, "other")
 		if p.Matches(pod(other, more)) || p.MatchesHost(other+"-"+strconv.Itoa(more)+"."+domain) {
-			t.Fatalf("%+v fits %+v", pod(other, more), founders)
+			t.Fatalf("%+v fits %+v", pod(other, more), initialMembers)
 		}
 	})
 }

@@ -48,7 +48,7 @@ type Identity struct {
 	Restore uint64 `json:"restore,omitempty"`
 	// Raft is the address that the node advertises. Older versions omit it.
 	Raft string `json:"raft,omitempty"`
-	// Founders is the node's --peers list. The nodes in that list compare their lists before they bootstrap a cluster.
+	// Founders lists the initial members: it is the node's --peers list. The nodes in that list compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
 	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit it.
 	Objection string `json:"objection,omitempty"`
@@ -63,13 +63,13 @@ const (
 	idleTimeout     = 2 * time.Minute // Members may keep connections open between requests.
 )
 
-// peers implements the protocol between members: HTTP on the members' port.
-type peers struct {
+// peerProtocol implements the protocol between members: HTTP on the members' port.
+type peerProtocol struct {
 	node *node.Node
 	// address is this node's advertised Raft address.
-	address  string
-	founders []Peer
-	pattern  Pattern
+	address        string
+	initialMembers []Peer
+	pattern        Pattern
 	// maxLevel is 0 if the feature level has no limit.
 	maxLevel uint32
 	// scale is nil if the number of replicas is not managed.
@@ -81,24 +81,24 @@ type peers struct {
 	http      *http.Client
 	log       *slog.Logger
 
-	// claimed maps a member's ID to the new address that the member gave in a join request.
-	claimed sync.Map
-	// unmoved maps a member's ID to an error that says why its new address is not used.
-	unmoved sync.Map
+	// claimedAddresses maps a member's ID to the new address that the member gave in a join request.
+	claimedAddresses sync.Map
+	// moveObstacles maps a member's ID to an error that says why its new address is not used.
+	moveObstacles sync.Map
 
 	mu sync.Mutex
-	// verdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
-	verdicts map[string]string
-	// queries is the client of [queryMembers]. Unlike http, it keeps its connections.
-	queries *http.Client
-	// firstLevelAwaited returns when this node began to wait for the feature levels of a new cluster's founders.
-	firstLevelAwaited func() time.Time
+	// loggedVerdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
+	loggedVerdicts map[string]string
+	// queryClient is the client of [queryMembers]. Unlike http, it keeps its connections.
+	queryClient *http.Client
+	// firstLevelWaitStart returns when this node began to wait for the feature levels of a new cluster's initial members.
+	firstLevelWaitStart func() time.Time
 }
 
-func newPeers(cfg Config) *peers {
-	p := &peers{
-		node: cfg.Node, address: cfg.Link.Advertised(), founders: cfg.Founders, pattern: PatternOf(cfg.Founders), maxLevel: cfg.MaxFeatureLevel,
-		scale: cfg.Scale, report: cfg.Report, handlers: cfg.Handlers, log: cfg.Logger, verdicts: make(map[string]string),
+func newPeerProtocol(cfg Config) *peerProtocol {
+	p := &peerProtocol{
+		node: cfg.Node, address: cfg.Link.Advertised(), initialMembers: cfg.Founders, pattern: PatternOf(cfg.Founders), maxLevel: cfg.MaxFeatureLevel,
+		scale: cfg.Scale, report: cfg.Report, handlers: cfg.Handlers, log: cfg.Logger, loggedVerdicts: make(map[string]string),
 	}
 	p.objection = cfg.Objection
 	p.resolver = cfg.Resolver
@@ -107,8 +107,8 @@ func newPeers(cfg Config) *peers {
 	}
 	p.http = cfg.Link.Client(0)
 	p.http.Timeout = peerTimeout
-	p.queries = cfg.Link.Client(2 * queryInterval)
-	p.firstLevelAwaited = sync.OnceValue(time.Now)
+	p.queryClient = cfg.Link.Client(2 * queryInterval)
+	p.firstLevelWaitStart = sync.OnceValue(time.Now)
 	return p
 }
 
@@ -122,7 +122,7 @@ func verifySender(ctx context.Context, address string) error {
 }
 
 // serve answers the other members until the context ends.
-func (p *peers) serve(ctx context.Context, l net.Listener) error {
+func (p *peerProtocol) serve(ctx context.Context, l net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+identityPath, p.serveIdentity)
 	mux.HandleFunc("POST "+announcePath, p.serveAnnounce)
@@ -154,7 +154,7 @@ func (p *peers) serve(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
-func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
+func (p *peerProtocol) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 	status := p.node.Status()
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(Identity{ //nolint:errchkjson // the client disconnected
@@ -162,11 +162,11 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk,
 		DiskHangs: status.DiskHangs, SlowDisk: !p.node.DiskSpeedCheck().OK, Unfit: status.Unfit,
 		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
-		Raft: p.address, Founders: describe(p.founders), Objection: p.ownObjection(),
+		Raft: p.address, Founders: formatPeers(p.initialMembers), Objection: p.ownObjection(),
 	})
 }
 
-func (p *peers) identity(ctx context.Context, address string) (Identity, error) {
+func (p *peerProtocol) fetchIdentity(ctx context.Context, address string) (Identity, error) {
 	return askIdentity(ctx, p.http, address)
 }
 

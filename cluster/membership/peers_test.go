@@ -41,7 +41,7 @@ func TestParsePeers(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, tc.want, describe(peers))
+			require.Equal(t, tc.want, formatPeers(peers))
 		})
 	}
 	peers, err := ParsePeers(nil)
@@ -58,9 +58,9 @@ func FuzzParsePeers(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := ParsePeers(strings.Split(describe(peers), ","))
-		if len(peers) > 0 && (err != nil || describe(again) != describe(peers)) {
-			t.Fatalf("%q is read as %q: %v", describe(peers), describe(again), err)
+		again, err := ParsePeers(strings.Split(formatPeers(peers), ","))
+		if len(peers) > 0 && (err != nil || formatPeers(again) != formatPeers(peers)) {
+			t.Fatalf("%q is read as %q: %v", formatPeers(peers), formatPeers(again), err)
 		}
 	})
 }

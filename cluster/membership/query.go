@@ -15,12 +15,12 @@ const queriesPerConnection = 10
 // queryMembers periodically asks the other members for their status. Each node records each member's applied index and
 // health. Every node also learns from the answers whether it has missed a restore from a backup. Followers cannot leave that
 // check to the leader, which may run an older version without it.
-func queryMembers(ctx context.Context, p *peers) error {
-	defer p.queries.CloseIdleConnections()
+func queryMembers(ctx context.Context, p *peerProtocol) error {
+	defer p.queryClient.CloseIdleConnections()
 	for round := 1; ; round++ {
 		p.queryAll(ctx)
 		if round%queriesPerConnection == 0 {
-			p.queries.CloseIdleConnections()
+			p.queryClient.CloseIdleConnections()
 		}
 		if err := sleep.For(ctx, queryInterval); err != nil {
 			return err
@@ -29,23 +29,23 @@ func queryMembers(ctx context.Context, p *peers) error {
 }
 
 // queryAll queries the other members concurrently, so that an unreachable member does not delay the others.
-func (p *peers) queryAll(ctx context.Context) {
+func (p *peerProtocol) queryAll(ctx context.Context) {
 	status := p.node.Status()
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for _, peer := range status.Peers {
 		if peer.ID != status.NodeID {
-			asked.Go(func() { p.queryMember(ctx, peer) })
+			requests.Go(func() { p.queryMember(ctx, peer) })
 		}
 	}
-	asked.Wait()
+	requests.Wait()
 }
 
-func (p *peers) queryMember(ctx context.Context, peer node.Peer) {
+func (p *peerProtocol) queryMember(ctx context.Context, peer node.Peer) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
-	id, err := askIdentity(ctx, p.queries, peer.Raft)
+	id, err := askIdentity(ctx, p.queryClient, peer.Raft)
 	if err == nil {
-		p.noteRestore(peer, id)
+		p.recordRestore(peer, id)
 	}
 	if err != nil || id.ID != peer.ID {
 		p.node.RecordNoAnswer(peer.ID)
@@ -59,31 +59,31 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer) {
 
 // refreshAlive queries all members to find out which are reachable. The leader's last reports can be a second old, and a new
 // leader may have none.
-func (p *peers) refreshAlive(ctx context.Context, known *joinContext) {
+func (p *peerProtocol) refreshAlive(ctx context.Context, view *leaderView) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	alive := map[string]bool{p.node.ID(): true}
-	for _, m := range known.config.Members {
-		asked.Go(func() {
-			if id, err := p.identity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
+	for _, m := range view.config.Members {
+		requests.Go(func() {
+			if id, err := p.fetchIdentity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
 				mu.Lock()
 				defer mu.Unlock()
 				alive[m.ID] = true
 			}
 		})
 	}
-	asked.Wait()
-	known.alive = alive
+	requests.Wait()
+	view.alive = alive
 }
 
-// noteRestore records the latest restore from a backup that another member knows of. The argument id is that member's answer
+// recordRestore records the latest restore from a backup that another member knows of. The argument id is that member's answer
 // to a status query.
 //
 // The answer is trusted if it has either the expected node ID or this cluster's ID. Requiring both would be too strict: a
 // restore replaces the cluster ID with the backup's, and a node that replaces a lost member has a new node ID.
-func (p *peers) noteRestore(peer node.Peer, id Identity) {
+func (p *peerProtocol) recordRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
 		return
 	}

@@ -34,7 +34,7 @@ func TestOldMemberHearsOfRecoveryAndRemembersIt(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		recovered := list[0]
 		old := list[1]
 		for _, p := range list {
@@ -64,7 +64,7 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
-		founded(t, list)
+		bootstrapAll(t, list)
 		require.NoError(t, list[2].node.RecordRestore("n4", 1))
 		for _, p := range list {
 			p.awaitMissedRestore()
@@ -89,8 +89,8 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 	})
 }
 
-// answering returns the address of a fake member with this identity.
-func answering(t *testing.T, identity string) string {
+// startFakeMember returns the address of a fake member with this identity.
+func startFakeMember(t *testing.T, identity string) string {
 	t.Helper()
 	link := rafttest.Link(t, rafttest.Address(), "", nil)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, identity) })}
@@ -106,7 +106,7 @@ func TestWhoseRestoreCounts(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1")
-		founded(t, list)
+		bootstrapAll(t, list)
 		p := list[0]
 		ours := fmt.Sprintf(`"clusterId":%q`, p.node.ClusterID())
 		for _, step := range []struct {
@@ -120,7 +120,7 @@ func TestWhoseRestoreCounts(t *testing.T) {
 			{"a lower number", `{"id":"n2-a",` + ours + `,"restore":2}`, 3},
 			{"an older version afterwards", `{"id":"n2-a",` + ours + `}`, 3},
 		} {
-			p.cluster.peers.queryMember(t.Context(), node.Peer{ID: "n2-a", Raft: answering(t, step.identity)})
+			p.cluster.protocol.queryMember(t.Context(), node.Peer{ID: "n2-a", Raft: startFakeMember(t, step.identity)})
 			require.Equal(t, step.want, p.node.LastRestore(), step.who)
 		}
 	})

@@ -35,12 +35,12 @@ const (
 // reconciler manages the members while this node leads. Its counters are reset in each term. An excess member is one whose
 // ordinal is beyond the configured number of replicas.
 type reconciler struct {
-	*peers
+	*peerProtocol
 	term uint64
-	// ready counts, by member ID, the consecutive checks at which the member had caught up.
-	ready map[string]int
-	// silent counts, by member ID, the consecutive checks at which the member was unreachable.
-	silent map[string]int
+	// caughtUpChecks counts, by member ID, the consecutive checks at which the member had caught up.
+	caughtUpChecks map[string]int
+	// unreachableChecks counts, by member ID, the consecutive checks at which the member was unreachable.
+	unreachableChecks map[string]int
 	// transferTried is the time of the last attempt to transfer leadership.
 	transferTried time.Time
 	// lastProblem is the problem that was logged last.
@@ -49,17 +49,17 @@ type reconciler struct {
 
 // reconcile runs until the context ends. While this node leads, it stores new addresses, promotes members that have caught
 // up, removes excess members, and deletes the records of former members.
-func reconcile(ctx context.Context, p *peers) error {
-	t := &reconciler{peers: p}
+func reconcile(ctx context.Context, p *peerProtocol) error {
+	rec := &reconciler{peerProtocol: p}
 	for {
 		if status := p.node.Status(); status.IsLeader {
-			if t.term != status.Term {
-				t.term = status.Term
-				t.ready = map[string]int{}
-				t.silent = map[string]int{}
-				t.lastProblem = ""
+			if rec.term != status.Term {
+				rec.term = status.Term
+				rec.caughtUpChecks = map[string]int{}
+				rec.unreachableChecks = map[string]int{}
+				rec.lastProblem = ""
 			}
-			t.reconcile(ctx, status)
+			rec.reconcile(ctx, status)
 		}
 		if err := sleep.For(ctx, reconcileInterval); err != nil {
 			return err
@@ -68,41 +68,41 @@ func reconcile(ctx context.Context, p *peers) error {
 }
 
 // reconcile runs one round, which changes the Raft configuration at most once.
-func (t *reconciler) reconcile(ctx context.Context, status node.Status) {
-	c, err := t.joinContext(ctx)
+func (rec *reconciler) reconcile(ctx context.Context, status node.Status) {
+	c, err := rec.currentView(ctx)
 	if err != nil {
 		return
 	}
-	err = t.deleteFormerRecords(ctx, c)
+	err = rec.deleteFormerRecords(ctx, c)
 	changed := false
 	if err == nil {
-		changed, err = t.storeMove(c)
+		changed, err = rec.storeMove(c)
 	}
 	if err == nil && !changed {
-		changed, err = t.promote(ctx, c, status)
+		changed, err = rec.promote(ctx, c, status)
 	}
 	// Scaling to 0 replicas stops the cluster, and must not remove its members.
-	if err == nil && !changed && t.scale != nil && c.replicaCount > 0 {
-		err = t.removeExcess(ctx, c)
+	if err == nil && !changed && rec.scale != nil && c.replicaCount > 0 {
+		err = rec.removeExcess(ctx, c)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.logProblem(err.Error())
+		rec.logProblem(err.Error())
 	}
 }
 
 // logProblem logs each problem once.
-func (t *reconciler) logProblem(problem string) {
-	if problem != t.lastProblem {
-		t.log.Warn("membership change pending", "reason", problem)
+func (rec *reconciler) logProblem(problem string) {
+	if problem != rec.lastProblem {
+		rec.log.Warn("membership change pending", "reason", problem)
 	}
-	t.lastProblem = problem
+	rec.lastProblem = problem
 }
 
-func (t *reconciler) deleteFormerRecords(ctx context.Context, c *joinContext) error {
-	for m := range t.node.View().Members() {
+func (rec *reconciler) deleteFormerRecords(ctx context.Context, c *leaderView) error {
+	for m := range rec.node.View().Members() {
 		if _, member := c.config.Find(m.GetNodeId()); !member {
-			t.log.Info("deleting record of former member", "node", m.GetNodeId())
-			if err := t.deleteRecord(ctx, m.GetNodeId()); err != nil {
+			rec.log.Info("deleting record of former member", "node", m.GetNodeId())
+			if err := rec.deleteRecord(ctx, m.GetNodeId()); err != nil {
 				return err
 			}
 		}
@@ -110,25 +110,25 @@ func (t *reconciler) deleteFormerRecords(ctx context.Context, c *joinContext) er
 	return nil
 }
 
-func (t *reconciler) promote(ctx context.Context, c *joinContext, status node.Status) (changed bool, err error) {
+func (rec *reconciler) promote(ctx context.Context, c *leaderView, status node.Status) (changed bool, err error) {
 	for _, m := range c.config.Members {
 		if m.Voter {
 			continue
 		}
-		id, err := t.identity(ctx, m.Address)
+		id, err := rec.fetchIdentity(ctx, m.Address)
 		if c.promotionProblem(m, id, err, status.CommitIndex) != "" {
-			delete(t.ready, m.ID)
+			delete(rec.caughtUpChecks, m.ID)
 			continue
 		}
-		t.ready[m.ID]++
-		if t.ready[m.ID] < requiredChecks {
+		rec.caughtUpChecks[m.ID]++
+		if rec.caughtUpChecks[m.ID] < requiredChecks {
 			continue
 		}
 		failpoint.Reach(PointBeforePromotion)
-		if err := t.node.Promote(m.ID, m.Address, c.config.Index); err != nil {
+		if err := rec.node.Promote(m.ID, m.Address, c.config.Index); err != nil {
 			return false, err
 		}
-		t.log.Info("member promoted to voter", "node", m.ID)
+		rec.log.Info("member promoted to voter", "node", m.ID)
 		return true, nil
 	}
 	return false, nil
@@ -136,11 +136,11 @@ func (t *reconciler) promote(ctx context.Context, c *joinContext, status node.St
 
 // removeExcess handles a scale-down. Among the unreachable members that are beyond the configured number of replicas, it
 // removes the one with the highest ordinal. If the leader is itself beyond that number, it transfers leadership instead.
-func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
-	if i, ok := t.scale.Ordinal(t.node.Name()); ok && i >= c.replicaCount {
-		return t.transferLeadership(ctx, c)
+func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
+	if i, ok := rec.scale.Ordinal(rec.node.Name()); ok && i >= c.replicaCount {
+		return rec.transferLeadership(ctx, c)
 	}
-	excess, at := t.excessMember(ctx, c)
+	excess, at := rec.excessMember(ctx, c)
 	if at < 0 {
 		return nil
 	}
@@ -150,32 +150,32 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	if problem := c.removalProblem(excess); problem != "" {
 		return fmt.Errorf("%w %s (%d replicas): %s", errNotRemoved, excess.ID, c.replicaCount, problem)
 	}
-	n, err := t.scale.Confirmed(ctx)
-	at, _ = t.scale.Ordinal(excess.Name())
+	n, err := rec.scale.Confirmed(ctx)
+	at, _ = rec.scale.Ordinal(excess.Name())
 	// The cached number of replicas may be stale, so remove the member only if the fresh number n confirms the scale-down. The
 	// member's ordinal was read again too, because the StatefulSet's start ordinal can also change.
 	if err != nil || at < n || n == 0 {
 		return err
 	}
-	t.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)
-	return t.remove(ctx, excess.ID, c)
+	rec.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)
+	return rec.removeMember(ctx, excess.ID, c)
 }
 
 // excessMember returns the member to remove after a scale-down: among the unreachable members that are beyond the configured
 // number of replicas, the one with the highest ordinal. The ordinal is negative if there is none.
-func (t *reconciler) excessMember(ctx context.Context, c *joinContext) (excess node.Member, ordinal int) {
+func (rec *reconciler) excessMember(ctx context.Context, c *leaderView) (excess node.Member, ordinal int) {
 	ordinal = -1
 	for _, m := range c.config.Members {
-		i, ok := t.scale.Ordinal(m.Name())
+		i, ok := rec.scale.Ordinal(m.Name())
 		if !ok || i < c.replicaCount {
 			continue
 		}
-		if id, err := t.identity(ctx, m.Address); err == nil && id.ID == m.ID {
-			delete(t.silent, m.ID)
+		if id, err := rec.fetchIdentity(ctx, m.Address); err == nil && id.ID == m.ID {
+			delete(rec.unreachableChecks, m.ID)
 			continue
 		}
-		t.silent[m.ID]++
-		if t.silent[m.ID] >= requiredChecks && i > ordinal {
+		rec.unreachableChecks[m.ID]++
+		if rec.unreachableChecks[m.ID] >= requiredChecks && i > ordinal {
 			excess = m
 			ordinal = i
 		}
@@ -185,14 +185,14 @@ func (t *reconciler) excessMember(ctx context.Context, c *joinContext) (excess n
 
 var errNotRemoved = errors.New("cannot remove excess member")
 
-func (t *reconciler) transferLeadership(ctx context.Context, c *joinContext) error {
-	if time.Since(t.transferTried) < transferInterval {
+func (rec *reconciler) transferLeadership(ctx context.Context, c *leaderView) error {
+	if time.Since(rec.transferTried) < transferInterval {
 		return nil
 	}
-	t.transferTried = time.Now()
-	t.log.Info("transferring leadership: excess member", "replicas", c.replicaCount)
-	return t.node.TransferLeadership(ctx, func(id string) bool {
-		i, ok := t.scale.Ordinal(node.NameOf(id))
+	rec.transferTried = time.Now()
+	rec.log.Info("transferring leadership: excess member", "replicas", c.replicaCount)
+	return rec.node.TransferLeadership(ctx, func(id string) bool {
+		i, ok := rec.scale.Ordinal(node.NameOf(id))
 		return !ok || i < c.replicaCount
 	})
 }

@@ -18,9 +18,9 @@ type Report struct {
 	// divergence lists the hash of each member's replicated state. It is set only if the states have diverged and no majority
 	// of the members agrees on one hash.
 	divergence string
-	// compared is the newest log index at which a majority of the members was found to have the same state hash. This node
+	// comparedIndex is the newest log index at which a majority of the members was found to have the same state hash. This node
 	// compares the hashes only while it is the leader.
-	compared atomic.Uint64
+	comparedIndex atomic.Uint64
 }
 
 // Metrics returns a collector for the log index up to which the members' states were compared.
@@ -28,7 +28,7 @@ func (r *Report) Metrics() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_compared_index",
 		Help: "Raft index before which most members had the same state, when this node last compared them as leader.",
-	}, func() float64 { return float64(r.compared.Load()) })
+	}, func() float64 { return float64(r.comparedIndex.Load()) })
 }
 
 // Check returns the readiness check named "cluster".
@@ -47,7 +47,7 @@ func (r *Report) Check() node.Check {
 	return c
 }
 
-func (r *Report) set(reason string) (changed bool) {
+func (r *Report) setReason(reason string) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	changed = reason != r.reason
@@ -63,7 +63,7 @@ func (r *Report) setDivergence(detail string) {
 	r.divergence = detail
 }
 
-func (r *Report) get() string {
+func (r *Report) currentReason() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reason

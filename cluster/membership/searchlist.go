@@ -13,7 +13,7 @@ import (
 // A resolver appends the domains of its search list to a name that does not exist. If one of them
 // has a wildcard record, every guessed name resolves, and looks like a member that does not answer.
 // So such names are looked up again with a final dot, which turns the search list off. That answer
-// counts only if the founders' names work with a final dot too: a short name needs the search list,
+// counts only if the initial members' names work with a final dot too: a short name needs the search list,
 // and a member that exists would seem absent.
 
 // lookupTimeout allows for one name server that does not answer.
@@ -27,21 +27,21 @@ type Resolver interface {
 
 // ignoreSearchList marks those nodes as absent that did not answer, and whose names exist only
 // through the search list.
-func (p *peers) ignoreSearchList(ctx context.Context, others []probeResult) {
+func (p *peerProtocol) ignoreSearchList(ctx context.Context, others []probeResult) {
 	if p.resolver == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	hasFullNames := sync.OnceValue(func() bool {
-		return !slices.ContainsFunc(p.founders, func(f Peer) bool { return !p.hasFullName(ctx, f) })
+		return !slices.ContainsFunc(p.initialMembers, func(f Peer) bool { return !p.hasFullName(ctx, f) })
 	})
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, n := range others {
 		if n.err == nil || n.absent() {
 			continue
 		}
-		asked.Go(func() {
+		requests.Go(func() {
 			if !hasFullNames() {
 				return
 			}
@@ -51,12 +51,12 @@ func (p *peers) ignoreSearchList(ctx context.Context, others []probeResult) {
 			}
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 }
 
 // hasFullName reports whether a node's host is a name that leads to the same machine with and
 // without the search list.
-func (p *peers) hasFullName(ctx context.Context, n Peer) bool {
+func (p *peerProtocol) hasFullName(ctx context.Context, n Peer) bool {
 	host := n.host()
 	if net.ParseIP(host) != nil || strings.HasSuffix(host, ".") {
 		return false // The search list is never used for these.

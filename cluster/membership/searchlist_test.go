@@ -32,8 +32,8 @@ func (d wildcardDNS) LookupNetIP(_ context.Context, _, host string) ([]netip.Add
 
 func TestWildcardInTheSearchListIsNoMember(t *testing.T) {
 	t.Parallel()
-	// founders have their records under this suffix. Without a final dot, they need the search list.
-	founders := func(suffix string, more wildcardDNS) wildcardDNS {
+	// initial members have their records under this suffix. Without a final dot, they need the search list.
+	initialMembers := func(suffix string, more wildcardDNS) wildcardDNS {
 		for i := range 3 {
 			more[fmt.Sprintf("ks-%d.%s", i, suffix)] = fmt.Sprintf("192.0.2.%d", i)
 		}
@@ -48,22 +48,22 @@ func TestWildcardInTheSearchListIsNoMember(t *testing.T) {
 		waiting  string
 		joins    bool
 	}{
-		"only the wildcard":          {dns: founders("peers.", wildcardDNS{})},
-		"a member that is silent":    {dns: founders("peers.", wildcardDNS{"ks-3.peers.": "192.0.2.3"}), waiting: waitsForThird},
-		"a lookup that fails":        {dns: founders("peers.", wildcardDNS{"ks-3.peers.": ""}), waiting: waitsForThird},
-		"short names":                {dns: founders("peers", wildcardDNS{}), waiting: waitsForThird},
-		"short names that are taken": {dns: founders("peers", elsewhere), waiting: waitsForThird},
-		"a replica without a name":   {dns: founders("peers.", wildcardDNS{}), replicas: 5, waiting: "5 replicas are configured"},
-		"a member that answers":      {dns: founders("peers.", wildcardDNS{}), third: state, joins: true},
+		"only the wildcard":          {dns: initialMembers("peers.", wildcardDNS{})},
+		"a member that is silent":    {dns: initialMembers("peers.", wildcardDNS{"ks-3.peers.": "192.0.2.3"}), waiting: waitsForThird},
+		"a lookup that fails":        {dns: initialMembers("peers.", wildcardDNS{"ks-3.peers.": ""}), waiting: waitsForThird},
+		"short names":                {dns: initialMembers("peers", wildcardDNS{}), waiting: waitsForThird},
+		"short names that are taken": {dns: initialMembers("peers", elsewhere), waiting: waitsForThird},
+		"a replica without a name":   {dns: initialMembers("peers.", wildcardDNS{}), replicas: 5, waiting: "5 replicas are configured"},
+		"a member that answers":      {dns: initialMembers("peers.", wildcardDNS{}), third: answersWithState, joins: true},
 	} {
-		but := all(fails(errSilent), 3, 4, 5, 6, 7, 8)
+		but := all(failsWith(errSilent), 3, 4, 5, 6, 7, 8)
 		if tc.third != nil {
 			but[3] = tc.third
 		}
 		v := view{host: "ks-%d.peers", managed: true, known: true, n: max(3, tc.replicas), but: but}.survey(t)
-		p := &peers{resolver: tc.dns}
-		for _, f := range v.founders {
-			p.founders = append(p.founders, f.Peer)
+		p := &peerProtocol{resolver: tc.dns}
+		for _, f := range v.initialMembers {
+			p.initialMembers = append(p.initialMembers, f.Peer)
 		}
 		p.ignoreSearchList(t.Context(), v.others)
 		decision := v.decide()

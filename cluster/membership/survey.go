@@ -38,8 +38,8 @@ func isUnknownName(err error) bool {
 // all, if its address was only derived from the naming pattern. A DNS name is different: if it resolves, the node probably
 // exists.
 func (n probeResult) unreachableIP() bool {
-	op, dialled := errors.AsType[*net.OpError](n.err)
-	return net.ParseIP(n.host()) != nil && dialled && op.Op == "dial"
+	op, dialed := errors.AsType[*net.OpError](n.err)
+	return net.ParseIP(n.host()) != nil && dialed && op.Op == "dial"
 }
 
 // replicaCount is the configured number of replicas.
@@ -52,15 +52,15 @@ type replicaCount struct {
 }
 
 // includes reports whether a node is, or may be, one of the configured replicas.
-func (w replicaCount) includes(name string) bool {
-	if !w.managed {
+func (r replicaCount) includes(name string) bool {
+	if !r.managed {
 		return false
 	}
-	i, ok := w.ordinal(name)
-	return ok && (!w.known || i < w.n)
+	i, ok := r.ordinal(name)
+	return ok && (!r.known || i < r.n)
 }
 
-func (p *peers) replicaCount(ctx context.Context) replicaCount {
+func (p *peerProtocol) replicaCount(ctx context.Context) replicaCount {
 	if p.scale == nil {
 		return replicaCount{}
 	}
@@ -68,10 +68,10 @@ func (p *peers) replicaCount(ctx context.Context) replicaCount {
 	return replicaCount{managed: true, known: err == nil, n: n, ordinal: p.scale.Ordinal}
 }
 
-// survey is what a node without state has learned about the other nodes before it bootstraps a cluster.
-type survey struct {
+// bootstrapSurvey is what a node without state has learned about the other nodes before it bootstraps a cluster.
+type bootstrapSurvey struct {
 	selfName, selfID string
-	founders         []probeResult
+	initialMembers   []probeResult
 	// others has the answers of the nodes that are not listed in --peers but match its naming pattern. hasPattern is false
 	// if that list has no naming pattern.
 	others       []probeResult
@@ -90,12 +90,12 @@ type bootstrapDecision struct {
 	servers []raft.Server
 }
 
-func (v survey) decide() (f bootstrapDecision) {
-	list := make([]Peer, len(v.founders))
-	for i, n := range v.founders {
+func (s bootstrapSurvey) decide() (f bootstrapDecision) {
+	list := make([]Peer, len(s.initialMembers))
+	for i, n := range s.initialMembers {
 		list[i] = n.Peer
 	}
-	known := describe(list)
+	peerList := formatPeers(list)
 	note := func(n probeResult, problem string) {
 		// If a node has state, a cluster already exists. Joining it takes precedence over any reason to wait.
 		if n.hasState() {
@@ -105,37 +105,37 @@ func (v survey) decide() (f bootstrapDecision) {
 			f.waiting = problem
 		}
 	}
-	for _, n := range v.founders {
-		note(n, v.founderProblem(n, known))
+	for _, n := range s.initialMembers {
+		note(n, s.initialMemberProblem(n, peerList))
 		f.servers = append(f.servers, raft.Server{
 			Suffrage: raft.Voter, ID: raft.ServerID(n.id.ID), Address: raft.ServerAddress(n.Raft),
 		})
 	}
-	if w := v.replicaCount; w.managed && w.known && w.n > len(list) && !v.hasPattern && f.waiting == "" {
-		f.waiting = fmt.Sprintf("%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names", w.n)
+	if replicas := s.replicaCount; replicas.managed && replicas.known && replicas.n > len(list) && !s.hasPattern && f.waiting == "" {
+		f.waiting = fmt.Sprintf("%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names", replicas.n)
 	}
-	for _, n := range v.others {
-		note(n, v.otherProblem(n, known))
+	for _, n := range s.others {
+		note(n, s.otherProblem(n, peerList))
 	}
 	return f
 }
 
-// founderProblem returns why the bootstrap must wait for n, which is one of the nodes listed in --peers.
-func (v survey) founderProblem(n probeResult, known string) string {
+// initialMemberProblem returns why the bootstrap must wait for n, which is one of the nodes listed in --peers.
+func (s bootstrapSurvey) initialMemberProblem(n probeResult, peerList string) string {
 	switch {
 	case n.err != nil:
 		return fmt.Sprintf("%s at %s %s", n.Name, n.Raft, describeFailure(n.err))
-	case n.Name == v.selfName && n.id.Name == n.Name && n.id.ID != v.selfID:
+	case n.Name == s.selfName && n.id.Name == n.Name && n.id.ID != s.selfID:
 		return fmt.Sprintf("another node answers at %s, the address of this node", n.Raft)
 	}
-	return identityProblem(n, known)
+	return identityProblem(n, peerList)
 }
 
-func identityProblem(n probeResult, known string) string {
+func identityProblem(n probeResult, peerList string) string {
 	switch {
 	case n.id.Name != n.Name:
 		return fmt.Sprintf("the node at %s has the name %q instead of %s", n.Raft, n.id.Name, n.Name)
-	case n.id.Founders != known:
+	case n.id.Founders != peerList:
 		return fmt.Sprintf("%s has other founders in its --peers: %q", n.Name, n.id.Founders)
 	}
 	return ""
@@ -144,33 +144,33 @@ func identityProblem(n probeResult, known string) string {
 // otherProblem returns why the bootstrap must wait for a node that is not listed in --peers. Such a node could be a member
 // of an existing cluster. If it is one of the configured replicas, it must answer. Any other node must either answer or be
 // known not to exist.
-func (v survey) otherProblem(n probeResult, known string) string {
-	w := v.replicaCount
+func (s bootstrapSurvey) otherProblem(n probeResult, peerList string) string {
+	replicas := s.replicaCount
 	switch {
 	case n.err == nil:
-		return identityProblem(n, known)
-	case w.includes(n.Name) && !w.known:
+		return identityProblem(n, peerList)
+	case replicas.includes(n.Name) && !replicas.known:
 		return "the number of replicas is not known (yet), so a larger cluster may exist"
-	case w.includes(n.Name):
+	case replicas.includes(n.Name):
 		return fmt.Sprintf("%d replicas are configured, and %s at %s, which may be part of a cluster, %s",
-			w.n, n.Name, n.Raft, describeFailure(n.err))
-	case n.absent(), !w.managed && n.unreachableIP():
+			replicas.n, n.Name, n.Raft, describeFailure(n.err))
+	case n.absent(), !replicas.managed && n.unreachableIP():
 		return ""
 	}
 	return fmt.Sprintf("%s at %s may be part of a cluster, and %s", n.Name, n.Raft, describeFailure(n.err))
 }
 
-func (s *discovery) survey(ctx context.Context) survey {
-	w := s.replicaCount(ctx)
-	v := survey{
-		selfName: s.node.Name(), selfID: s.node.ID(), founders: s.probe(ctx, s.founders),
-		others: s.others, hasPattern: s.pattern.known, replicaCount: w,
+func (d *discovery) runSurvey(ctx context.Context) bootstrapSurvey {
+	replicas := d.replicaCount(ctx)
+	v := bootstrapSurvey{
+		selfName: d.node.Name(), selfID: d.node.ID(), initialMembers: d.probe(ctx, d.initialMembers),
+		others: d.others, hasPattern: d.pattern.known, replicaCount: replicas,
 	}
 	if f := v.decide(); f.waiting == "" && len(f.withState) == 0 {
 		// Bootstrapping needs current answers, so the cached ones are discarded.
-		s.othersAt = time.Time{}
+		d.othersAt = time.Time{}
 	}
-	v.others = s.probeOthers(ctx, w)
+	v.others = d.probeOthers(ctx, replicas)
 	return v
 }
 
@@ -178,21 +178,21 @@ func (s *discovery) survey(ctx context.Context) survey {
 // the naming [Pattern], so most of them do not exist.
 const probeInterval = time.Second
 
-func (s *discovery) probeOthers(ctx context.Context, w replicaCount) []probeResult {
-	if s.othersAt.IsZero() || time.Since(s.othersAt) >= probeInterval {
-		s.others = s.probe(ctx, s.pattern.others(s.founders, w.n))
-		s.ignoreSearchList(ctx, s.others)
-		s.othersAt = time.Now()
+func (d *discovery) probeOthers(ctx context.Context, replicas replicaCount) []probeResult {
+	if d.othersAt.IsZero() || time.Since(d.othersAt) >= probeInterval {
+		d.others = d.probe(ctx, d.pattern.possibleMembers(d.initialMembers, replicas.n))
+		d.ignoreSearchList(ctx, d.others)
+		d.othersAt = time.Now()
 	}
-	return s.others
+	return d.others
 }
 
 // confirmReplicas reads the number of replicas again, bypassing caches.
-func (s *discovery) confirmReplicas(ctx context.Context, v survey) (problem string) {
-	if s.scale == nil {
+func (d *discovery) confirmReplicas(ctx context.Context, v bootstrapSurvey) (problem string) {
+	if d.scale == nil {
 		return ""
 	}
-	n, err := s.scale.Confirmed(ctx)
+	n, err := d.scale.Confirmed(ctx)
 	switch {
 	case err != nil:
 		return "cannot confirm the number of replicas: " + err.Error()
@@ -202,32 +202,32 @@ func (s *discovery) confirmReplicas(ctx context.Context, v survey) (problem stri
 	return ""
 }
 
-func (p *peers) probe(ctx context.Context, list []Peer) []probeResult {
+func (p *peerProtocol) probe(ctx context.Context, list []Peer) []probeResult {
 	results := make([]probeResult, len(list))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, peer := range list {
-		asked.Go(func() {
+		requests.Go(func() {
 			results[i].Peer = peer
-			results[i].id, results[i].err = p.identity(ctx, peer.Raft)
+			results[i].id, results[i].err = p.fetchIdentity(ctx, peer.Raft)
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	return results
 }
 
 const maxOthers = 99
 
-// others lists possible members besides the founders (the nodes listed in --peers). It builds their names and addresses from
-// the pattern, counting up from the first founder's ordinal. It covers replicaCount ordinals, but at least maxMembers and at
+// possibleMembers lists possible members besides the initial members (the nodes listed in --peers). It builds their names and addresses from
+// the pattern, counting up from the first initial member's ordinal. It covers replicaCount ordinals, but at least maxMembers and at
 // most maxOthers.
-func (p Pattern) others(founders []Peer, replicaCount int) (list []Peer) {
+func (p Pattern) possibleMembers(initialMembers []Peer, replicaCount int) (list []Peer) {
 	if !p.known {
 		return nil
 	}
-	_, first, _ := ordinalOf(founders[0].Name)
+	_, first, _ := splitOrdinal(initialMembers[0].Name)
 	for i := first; i < first+max(maxMembers, min(replicaCount, maxOthers)); i++ {
 		peer := Peer{Name: p.name + strconv.Itoa(i), Raft: net.JoinHostPort(p.before+strconv.Itoa(i)+p.after, p.port)}
-		if !slices.Contains(founders, peer) {
+		if !slices.Contains(initialMembers, peer) {
 			list = append(list, peer)
 		}
 	}

@@ -15,14 +15,14 @@ import (
 )
 
 var (
-	errNoName  = &net.DNSError{Err: "no such host", Name: "it", IsNotFound: true}
-	errNoDNS   = &net.DNSError{Err: "server misbehaving", Name: "it", IsTemporary: true}
-	errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
-	errNobody  = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.EHOSTUNREACH)}
-	errSilent  = errors.New("time-out")
+	errNoName            = &net.DNSError{Err: "no such host", Name: "it", IsNotFound: true}
+	errNoDNS             = &net.DNSError{Err: "server misbehaving", Name: "it", IsTemporary: true}
+	errRefused           = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+	errConnectionRefused = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.EHOSTUNREACH)}
+	errSilent            = errors.New("time-out")
 )
 
-// view is what ks-0 of three founders knows about the others and the number of replicas.
+// view is what ks-0 of three initial members knows about the others and the number of replicas.
 type view struct {
 	host    string // of ordinal %d
 	but     map[int]func(*probeResult)
@@ -31,21 +31,21 @@ type view struct {
 	n       int
 }
 
-func (s view) survey(t *testing.T) survey {
+func (s view) survey(t *testing.T) bootstrapSurvey {
 	t.Helper()
 	peer := func(i int) Peer { return Peer{Name: fmt.Sprintf("ks-%d", i), Raft: fmt.Sprintf(s.host, i) + ":1"} }
-	founders := []Peer{peer(0), peer(1), peer(2)}
-	v := survey{
+	initialMembers := []Peer{peer(0), peer(1), peer(2)}
+	v := bootstrapSurvey{
 		selfName: "ks-0", selfID: "ks-0-id", hasPattern: true,
 		replicaCount: replicaCount{managed: s.managed, known: s.known, n: s.n, ordinal: func(name string) (int, bool) {
-			_, i, ok := ordinalOf(name)
+			_, i, ok := splitOrdinal(name)
 			return i, ok
 		}},
 	}
 	see := func(i int) probeResult {
 		n := probeResult{Peer: peer(i)}
-		n.id = Identity{ID: n.Name + "-id", Name: n.Name, Founders: describe(founders)}
-		if i >= len(founders) {
+		n.id = Identity{ID: n.Name + "-id", Name: n.Name, Founders: formatPeers(initialMembers)}
+		if i >= len(initialMembers) {
 			n.err = errNoName
 		}
 		if change := s.but[i]; change != nil {
@@ -53,27 +53,27 @@ func (s view) survey(t *testing.T) survey {
 		}
 		return n
 	}
-	for i := range founders {
-		v.founders = append(v.founders, see(i))
+	for i := range initialMembers {
+		v.initialMembers = append(v.initialMembers, see(i))
 	}
-	pattern := PatternOf(founders)
+	pattern := PatternOf(initialMembers)
 	require.True(t, pattern.known)
-	for i, p := range pattern.others(founders, s.n) {
-		n := see(i + len(founders))
+	for i, p := range pattern.possibleMembers(initialMembers, s.n) {
+		n := see(i + len(initialMembers))
 		require.Equal(t, p, n.Peer)
 		v.others = append(v.others, n)
 	}
 	return v
 }
 
-func fails(err error) func(*probeResult) {
+func failsWith(err error) func(*probeResult) {
 	return func(n *probeResult) {
 		n.id = Identity{}
 		n.err = err
 	}
 }
-func empty(n *probeResult) { n.err = nil }
-func state(n *probeResult) {
+func answersWithoutState(n *probeResult) { n.err = nil }
+func answersWithState(n *probeResult) {
 	n.err = nil
 	n.id.HasState = true
 }
@@ -98,67 +98,67 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 	for name, tc := range map[string]struct {
 		view
 		withState string // nodes
-		waiting   string // "" is founded
+		waiting   string // "" if the cluster is bootstrapped
 	}{
 		"first install of three pods":                {view{host: pods, managed: true, known: true, n: 3}, "", ""},
 		"replicas unknown":                           {view{host: pods, managed: true}, "", "the number of replicas is not known"},
-		"replicas unknown, but all others are empty": {view{host: pods, managed: true, but: all(empty, 3, 4, 5, 6, 7, 8)}, "", ""},
-		"first install of five":                      {view{host: pods, managed: true, known: true, n: 5, but: all(empty, 3, 4)}, "", ""},
+		"replicas unknown, but all others are empty": {view{host: pods, managed: true, but: all(answersWithoutState, 3, 4, 5, 6, 7, 8)}, "", ""},
+		"first install of five":                      {view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3, 4)}, "", ""},
 		"of five, one has no name yet": {
-			view{host: pods, managed: true, known: true, n: 5, but: all(empty, 3)}, "", "5 replicas are configured, and ks-4 at ks-4.peers:1, " +
+			view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3)}, "", "5 replicas are configured, and ks-4 at ks-4.peers:1, " +
 				"which may be part of a cluster, does not answer: the host name it does not resolve (yet)",
 		},
 		"of five, one starts": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errRefused))},
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, failsWith(errRefused))},
 			"", "5 replicas are configured, and ks-4",
 		},
 		"of five, one is silent": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, fails(errSilent))},
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, failsWith(errSilent))},
 			"", "5 replicas are configured, and ks-4",
 		},
 		"more than nine": {
-			view{host: pods, managed: true, known: true, n: 13, but: all(empty, 3, 4, 5, 6, 7, 8, 9, 10, 11)},
+			view{host: pods, managed: true, known: true, n: 13, but: all(answersWithoutState, 3, 4, 5, 6, 7, 8, 9, 10, 11)},
 			"", "13 replicas are configured, and ks-12",
 		},
 		"founders' disks lost, four of seven live": {
-			view{host: pods, managed: true, known: true, n: 7, but: all(state, 3, 4, 5, 6)}, "ks-3 ks-4 ks-5 ks-6", "",
+			view{host: pods, managed: true, known: true, n: 7, but: all(answersWithState, 3, 4, 5, 6)}, "ks-3 ks-4 ks-5 ks-6", "",
 		},
 		"one with state is enough": {
-			view{host: pods, managed: true, known: true, n: 7, but: with(all(fails(errSilent), 3, 4, 5), 6, state)}, "ks-6", "",
+			view{host: pods, managed: true, known: true, n: 7, but: with(all(failsWith(errSilent), 3, 4, 5), 6, answersWithState)}, "ks-6", "",
 		},
 		"disconnected from those with state": {
-			view{host: pods, managed: true, known: true, n: 7, but: all(fails(errSilent), 3, 4, 5, 6)}, "", "7 replicas are configured, and ks-3",
+			view{host: pods, managed: true, known: true, n: 7, but: all(failsWith(errSilent), 3, 4, 5, 6)}, "", "7 replicas are configured, and ks-3",
 		},
 		"founder silent, another has state": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(fails(errSilent), 1), 4, state)}, "ks-4", "",
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(failsWith(errSilent), 1), 4, answersWithState)}, "ks-4", "",
 		},
-		"scaled down, one ends": {view{host: pods, managed: true, known: true, n: 3, but: all(state, 4)}, "ks-4", ""},
+		"scaled down, one ends": {view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 4)}, "ks-4", ""},
 		"scaled down, one was refused": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errRefused), 3)}, "", "",
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errRefused), 3)}, "", "",
 		},
 		"not wanted and silent": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 3)},
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errSilent), 3)},
 			"", "ks-3 at ks-3.peers:1 may be part of a cluster, and does not answer",
 		},
 		"names can not be looked up": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errNoDNS), 8)}, "", "ks-8 at ks-8.peers:1 may be",
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errNoDNS), 8)}, "", "ks-8 at ks-8.peers:1 may be",
 		},
 		"a founder is silent": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(fails(errSilent), 2)}, "", "ks-2 at ks-2.peers:1 does not answer",
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errSilent), 2)}, "", "ks-2 at ks-2.peers:1 does not answer",
 		},
-		"a founder has state":            {view{host: pods, managed: true, known: true, n: 3, but: all(state, 2)}, "ks-2", ""},
+		"a founder has state":            {view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 2)}, "ks-2", ""},
 		"no StatefulSet":                 {view{host: pods}, "", ""},
-		"no StatefulSet, one is refused": {view{host: pods, but: all(fails(errRefused), 3, 4)}, "", ""},
-		"no StatefulSet, one has state":  {view{host: pods, but: all(state, 4)}, "ks-4", ""},
+		"no StatefulSet, one is refused": {view{host: pods, but: all(failsWith(errRefused), 3, 4)}, "", ""},
+		"no StatefulSet, one has state":  {view{host: pods, but: all(answersWithState, 4)}, "ks-4", ""},
 		"no StatefulSet, a name is silent": {
-			view{host: pods, but: all(fails(errSilent), 4)}, "", "ks-4 at ks-4.peers:1 may be part of a cluster",
+			view{host: pods, but: all(failsWith(errSilent), 4)}, "", "ks-4 at ks-4.peers:1 may be part of a cluster",
 		},
-		"no StatefulSet, nothing at the IPs": {view{host: ips, but: all(fails(errNobody), 3, 4, 5, 6, 7, 8)}, "", ""},
+		"no StatefulSet, nothing at the IPs": {view{host: ips, but: all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7, 8)}, "", ""},
 		"no StatefulSet, an IP answers oddly": {
-			view{host: ips, but: with(all(fails(errNobody), 3, 4, 5, 6, 7), 8, fails(errSilent))}, "", "ks-8 at 10.0.0.8:1 may be",
+			view{host: ips, but: with(all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7), 8, failsWith(errSilent))}, "", "ks-8 at 10.0.0.8:1 may be",
 		},
 		"other founders": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(empty, 3), 4, func(n *probeResult) {
+			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, func(n *probeResult) {
 				n.err = nil
 				n.id.Founders = "x"
 			})}, "", `ks-4 has other founders in its --peers: "x"`,
@@ -198,14 +198,14 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 	v.hasPattern = false
 	v.others = nil
 	require.Contains(t, v.decide().waiting, "cannot be derived from their names")
-	require.Empty(t, PatternOf(nil).others(nil, 9))
+	require.Empty(t, PatternOf(nil).possibleMembers(nil, 9))
 }
 
-func TestFoundersWithoutDisksJoinTheGrownCluster(t *testing.T) {
+func TestInitialMembersWithoutDisksJoinTheGrownCluster(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		list, scale := replicas(t, 3, 7)
-		founded(t, list[:3])
+		list, scale := reserveReplicas(t, 3, 7)
+		bootstrapAll(t, list[:3])
 		scale.replicas.Store(7)
 		for _, p := range list[3:] {
 			p.up()
@@ -239,7 +239,7 @@ func TestFoundersWithoutDisksJoinTheGrownCluster(t *testing.T) {
 func TestBootstrapWaitsForAllReplicas(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		list, scale := replicas(t, 3, 5)
+		list, scale := reserveReplicas(t, 3, 5)
 		scale.replicas.Store(5)
 		scale.unknown.Store(true)
 		for _, p := range list[:4] {

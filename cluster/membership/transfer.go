@@ -17,51 +17,51 @@ const newLeaderTimeout = 5 * time.Second
 // new leader's ID, or "" if that is not known yet. It does nothing if the ID is this leader's own. The errors are the same
 // as for [Cluster.Join].
 func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error) {
-	known, err := c.peers.joinContext(ctx)
+	view, err := c.protocol.currentView(ctx)
 	if err != nil {
 		return "", err
 	}
-	if to == c.peers.node.ID() {
+	if to == c.protocol.node.ID() {
 		return to, nil
 	}
-	c.peers.log.Info("transferring leadership for operator", "to", to, "caller", by.Caller.GetName())
-	return c.transfer(ctx, by, known, to)
+	c.protocol.log.Info("transferring leadership for operator", "to", to, "caller", by.Caller.GetName())
+	return c.transfer(ctx, by, view, to)
 }
 
-func (c *Cluster) transfer(ctx context.Context, by node.Requester, known *joinContext, to string) (leader string, err error) {
+func (c *Cluster) transfer(ctx context.Context, by node.Requester, view *leaderView, to string) (leader string, err error) {
 	fit := map[string]bool{}
 	reasons := []string{}
-	for _, m := range known.config.Members {
+	for _, m := range view.config.Members {
 		notChosen := to != "" && m.ID != to
-		if m.ID == c.peers.node.ID() || notChosen {
+		if m.ID == c.protocol.node.ID() || notChosen {
 			continue
 		}
-		id, err := c.peers.identity(ctx, m.Address)
+		id, err := c.protocol.fetchIdentity(ctx, m.Address)
 		if problem := leadershipProblem(m, id, err); problem != "" {
 			reasons = append(reasons, m.ID+" "+problem)
 			continue
 		}
 		fit[m.ID] = true
 	}
-	if _, member := known.config.Find(to); to != "" && !member {
+	if _, member := view.config.Find(to); to != "" && !member {
 		return "", node.MembershipErrorf(node.NotMember, "%s is not a member of the cluster", to)
 	}
 	if len(fit) == 0 {
-		return "", node.MembershipErrorf(node.CannotLead, "no other member can lead: %s", orNone(reasons))
+		return "", node.MembershipErrorf(node.CannotLead, "no other member can lead: %s", joinReasons(reasons))
 	}
-	op := operation{auditaction.LeadershipTransfer, c.peers.node.ID(), "to " + cmp.Or(to, "any eligible member")}
+	op := operation{auditaction.LeadershipTransfer, c.protocol.node.ID(), "to " + cmp.Or(to, "any eligible member")}
 	if err := c.recordOperation(ctx, by, op); err != nil {
 		return "", err
 	}
-	before := c.peers.node.Status().Term
-	if err := c.peers.node.TransferLeadership(ctx, func(id string) bool { return fit[id] }); err != nil {
+	before := c.protocol.node.Status().Term
+	if err := c.protocol.node.TransferLeadership(ctx, func(id string) bool { return fit[id] }); err != nil {
 		c.recordFailure(ctx, by, op, err)
 		return "", node.MembershipErrorf(node.CannotLead, "leadership transfer failed: %v", err)
 	}
 	return c.awaitNewLeader(ctx, before)
 }
 
-func orNone(reasons []string) string {
+func joinReasons(reasons []string) string {
 	if len(reasons) == 0 {
 		return "there is no other voter"
 	}
@@ -75,7 +75,7 @@ func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader str
 	ctx, cancel := context.WithTimeout(ctx, newLeaderTimeout)
 	defer cancel()
 	for {
-		switch s := c.peers.node.Status(); {
+		switch s := c.protocol.node.Status(); {
 		case s.Term > before && s.ElectedID == s.NodeID:
 			return "", node.MembershipErrorf(node.CannotLead, "%s was elected again", s.NodeID)
 		case s.LeaderID != "" && s.LeaderID != s.NodeID:

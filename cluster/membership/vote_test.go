@@ -10,7 +10,7 @@ import (
 
 func TestPromotionNeedsACurrentMember(t *testing.T) {
 	t.Parallel()
-	c := &joinContext{clusterID: "c0de"}
+	c := &leaderView{clusterID: "c0de"}
 	m := node.Member{ID: "n4-0a", Address: "n4:8300"}
 	const commit = 1000
 	for name, tc := range map[string]struct {

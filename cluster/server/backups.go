@@ -95,9 +95,9 @@ func (o *backupOptions) addSchedule(c *components, program string, registry prom
 	if o.every == 0 {
 		return nil
 	}
-	maker := &create.Creator{KeySource: c.sealer, Node: c.node.ID(), Program: program}
+	creator := &create.Creator{KeySource: c.sealer, Node: c.node.ID(), Program: program}
 	c.backups, err = schedule.New(schedule.Config{
-		Store: o.opened, Every: o.every, Keep: o.keep, Create: maker.Prepare, Logger: c.log, Metrics: registry,
+		Store: o.opened, Every: o.every, Keep: o.keep, Create: creator.Prepare, Logger: c.log, Metrics: registry,
 	})
 	if err != nil {
 		return fmt.Errorf("scheduled backups: %w", err)

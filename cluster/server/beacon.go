@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
-// customInterval is how often the validators are checked on a custom network, where epochs may be short.
-const customInterval = 12 * time.Second
+// customNetworkInterval is how often the validators are checked on a custom network, where epochs may be short.
+const customNetworkInterval = 12 * time.Second
 
 // urlList is the value of a repeatable flag, stored with one URL per line. Within one value, a comma separates URLs only
 // if a scheme follows it, because a password in a URL can contain commas.
@@ -51,12 +51,12 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
 	}
 	var err error
-	cfg.Network, err = o.deposits.networkOf()
+	cfg.Network, err = o.deposits.resolveNetwork()
 	if err != nil {
 		return cfg, err
 	}
 	if cfg.Network.Name == networkCustom {
-		cfg.Every = customInterval
+		cfg.Every = customNetworkInterval
 		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
 	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil { // Invalid flags are reported where they are used.
@@ -99,8 +99,8 @@ func (c *components) reportBeacon(r *overview.Report) {
 	if c.genesis != nil {
 		r.OtherGenesis = c.genesis.Others(c.node.View())
 	}
-	if c.watcher != nil {
-		r.Chain = c.watcher.Summary()
+	if c.dutyWatcher != nil {
+		r.Chain = c.dutyWatcher.Summary()
 	}
 	if c.confirmer != nil {
 		r.Confirmation = c.confirmer.Report(time.Now())
@@ -135,7 +135,7 @@ func (o *options) beaconExits() (*beacon.Exits, error) {
 // addBeacon gives the API its beacon node, if there is one.
 func (o *options) addBeacon(api *validators.Config) error {
 	e, err := o.beaconExits()
-	api.GenesisUnseen = e == nil && o.deposits.mayLackEvents()
+	api.GenesisUnseen = e == nil && o.deposits.mayLackDepositEvents()
 	api.DepositsUnseen = len(o.deposits.rpc) == 0
 	if e != nil {
 		api.Beacon = e
@@ -163,7 +163,7 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	if !o.deposits.indexAll {
 		d.Beacon, err = beacon.NewDeposits(cfg)
 	}
-	if err != nil || !o.deposits.mayLackEvents() {
+	if err != nil || !o.deposits.mayLackDepositEvents() {
 		return err
 	}
 	// This reader is a second one, so that its failovers do not change the order of the first one's reads.
@@ -178,7 +178,7 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	return nil
 }
 
-// addWatcher adds the controller that follows the validators' duties on the beacon chain. It adds none without a beacon
+// addWatcher adds the controller that watches the validators' duties on the beacon chain. It adds none without a beacon
 // node, or if the genesis time of the chain is unknown.
 func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if chain == nil {
@@ -206,14 +206,14 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 			return list, err
 		}
 	}
-	c.watcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+	c.dutyWatcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
 	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
-		c.watcher.SendResultsTo(c.signer.Shares().RecordChain)
+		c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)
 		from, to := s.WithoutLeader()
-		return c.watcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
+		return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
 	}))
 	return c.addJustifiedRecorder(cfg, chain)
 }
@@ -233,8 +233,8 @@ func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.C
 
 // checkForks finds nothing to wait for if there is no watcher.
 func (c *components) checkForks() beacon.ForkCheck {
-	if c.watcher == nil {
+	if c.dutyWatcher == nil {
 		return beacon.ForkCheck{Asked: true, Answered: true}
 	}
-	return c.watcher.CheckForks(time.Now())
+	return c.dutyWatcher.CheckForks(time.Now())
 }

@@ -109,11 +109,11 @@ func (o *callerOptions) addPods(c *access.Config, server *components) (err error
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
-	server.reviewer, err = kubernetes.NewReviewer(config, o.audience, server.log)
+	server.tokenReviewer, err = kubernetes.NewReviewer(config, o.audience, server.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
-	server.podTokens = podtoken.NewCache(server.reviewer, o.audience)
+	server.podTokens = podtoken.NewCache(server.tokenReviewer, o.audience)
 	c.PodTokens = server.podTokens
 	return nil
 }

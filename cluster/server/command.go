@@ -118,5 +118,5 @@ func serve(ctx context.Context, o *options, queue *logqueue.Queue) error {
 	if errors.Is(err, errStillRunning) {
 		return err
 	}
-	return errors.Join(err, within(closeTimeout, c.close))
+	return errors.Join(err, callWithTimeout(closeTimeout, c.close))
 }

@@ -46,6 +46,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
+// components has all parts of one running node. [options.assemble] creates them from the flags, and
+// [components.run] runs them.
 type components struct {
 	log      *slog.Logger
 	logQueue *logqueue.Queue
@@ -66,12 +68,12 @@ type components struct {
 	freshness *node.Freshness
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller
-	// ledger is nil if the genesis time of the chain is unknown.
-	ledger *epochs.Ledger
+	// epochLedger is nil if the genesis time of the chain is unknown.
+	epochLedger *epochs.Ledger
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
-	// watcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
-	watcher *beacon.Watcher
+	// dutyWatcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
+	dutyWatcher *beacon.Watcher
 	// genesis is nil without --beacon-api, and on a public network.
 	genesis *beacon.Genesis
 	// networkCache is nil unless the data folder has the parameters of a custom network.
@@ -84,13 +86,13 @@ type components struct {
 	clouds  *clouds.Controller
 	// withoutClouds keeps the controller of logical clouds from running.
 	withoutClouds bool
-	// reviewer and podTokens are nil without --pods.
-	reviewer  *kubernetes.Reviewer
-	podTokens *podtoken.Cache
-	// pods is nil without --witness kubernetes.
-	pods *pods.Watcher
-	// replicas is nil without --statefulset.
-	replicas *statefulset.Watcher
+	// tokenReviewer and podTokens are nil without --pods.
+	tokenReviewer *kubernetes.Reviewer
+	podTokens     *podtoken.Cache
+	// podWatcher is nil without --witness kubernetes.
+	podWatcher *pods.Watcher
+	// replicaWatcher is nil without --statefulset.
+	replicaWatcher *statefulset.Watcher
 	// auditFile is nil without --audit-file.
 	auditFile *auditlog.Shipper
 	// backups is nil without --backup-every.
@@ -108,15 +110,15 @@ type components struct {
 	// start before the signer is created.
 	openedSigner atomic.Pointer[signer.Signer]
 
-	cluster  *membership.Cluster
-	founders []membership.Peer
-	report   membership.Report
+	cluster          *membership.Cluster
+	initialMembers   []membership.Peer
+	membershipReport membership.Report
 	// depositSettings is announced to the cluster, so that differences between members are detected.
 	depositSettings string
-	// members sends requests to the Raft ports of other members.
-	members      http.RoundTripper
-	overview     overview.Config
-	refusedExits validators.RefusedExits
+	// memberTransport sends requests to the Raft ports of other members.
+	memberTransport http.RoundTripper
+	overview        overview.Config
+	refusedExits    validators.RefusedExits
 
 	optionalControllers []node.Controller
 	beaconControllers   []node.Controller
@@ -127,7 +129,7 @@ type components struct {
 func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *components, err error) {
 	log := queue.Logger()
 	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
-	c.founders, err = o.listen.founders(o.node.name)
+	c.initialMembers, err = o.listen.initialMembers(o.node.name)
 	if err != nil {
 		return nil, err
 	}
@@ -156,10 +158,10 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err != nil {
 		return nil, err
 	}
-	o.warn(log)
+	o.warnOfRiskyFlags(log)
 	defer func() {
 		if err != nil {
-			c.abandon()
+			c.closeUnstarted()
 		}
 	}()
 	c.certificates, err = o.tls.open(o.listen.raftHost(), log)
@@ -173,9 +175,9 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err != nil {
 		return nil, err
 	}
-	given, learned := o.deposits.splitIdentity()
+	given, learned := o.deposits.splitNetworkIdentity()
 	c.learnedNetwork = learned
-	c.ledger = o.newLedger()
+	c.epochLedger = o.newLedger()
 	if err := o.node.open(c, given); err != nil {
 		return nil, err
 	}
@@ -188,7 +190,7 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 
 // addServices creates the leader's controllers and the API.
 func (o *options) addServices(ctx context.Context, c *components, depositConfig deposits.Config, callers access.Config) (err error) {
-	c.metrics, err = c.registry()
+	c.metrics, err = c.newRegistry()
 	if err != nil {
 		return err
 	}
@@ -240,8 +242,8 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 		return err
 	}
 	c.freshness = node.NewFreshness(c.node)
-	c.cluster = membership.New(c.membership(o.node.maxFeatureLevel))
-	if err := c.admitAuthorities(ctx); err != nil {
+	c.cluster = membership.New(c.membershipConfig(o.node.maxFeatureLevel))
+	if err := c.refuseUnsuitableCAs(ctx); err != nil {
 		return err
 	}
 	return o.addAPI(c, seeds, chain, callers, depositEvents(depositConfig, c.deposits.Index()))
@@ -252,7 +254,7 @@ func (o *options) addAPI(
 	c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents,
 ) (err error) {
 	callers.Freshness = c.freshness
-	callers.PodRefused = c.podRefused
+	callers.PodRefused = c.postRefusalEvent
 	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)
 	if err := o.addBeacon(&cfg.Validators); err != nil {
@@ -266,11 +268,11 @@ func (o *options) addAPI(
 	if len(o.deposits.rpc) > 0 {
 		cfg.Validators.MissingDeposits = c.deposits.Index().Missing
 	}
-	if c.watcher != nil {
-		cfg.Validators.KeyDuties = c.watcher.Key
-		cfg.Validators.ChainSummary = c.watcher.Summary
-		cfg.Validators.Queued = c.watcher.Queued
-		cfg.Operation.CheckRestored = c.watcher.CheckRestored
+	if c.dutyWatcher != nil {
+		cfg.Validators.KeyDuties = c.dutyWatcher.Key
+		cfg.Validators.ChainSummary = c.dutyWatcher.Summary
+		cfg.Validators.Queued = c.dutyWatcher.Queued
+		cfg.Operation.CheckRestored = c.dutyWatcher.CheckRestored
 	}
 	if c.genesis != nil {
 		cfg.Validators.BeforeGenesis = c.genesis.IsToCome
@@ -294,7 +296,7 @@ func (o *options) addAPI(
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connections(c.signer != nil, c.log), Shares: c.signer.Shares(),
+			Node: c.node, MaxConnections: o.listen.connectionLimit(c.signer != nil, c.log), Shares: c.signer.Shares(),
 			Members: c.link.StreamTransport(), ForwardToLeader: o.listen.forwardToLeader, WrongNetwork: c.node.WrongNetwork,
 			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
 		},
@@ -303,43 +305,43 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 		OIDC:     c.oidc, TokenHint: o.signIn.tokenHint,
 		Validators: validators.Config{
 			MaxExitsPerDay: o.maxExitsPerDay, RefusedExits: &c.refusedExits,
-			PoolOnly:      o.deposits.off(),
+			PoolOnly:      o.deposits.disabled(),
 			MaxKeysPerPod: o.callers.maxKeysPerPod, AssignmentsPublic: o.callers.assignmentsPublic,
-			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.restAfterProof, LeaseDuration: o.quarantine.leaseDuration,
+			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.quarantineAfterProof, LeaseDuration: o.quarantine.leaseDuration,
 		},
 		Clouds: c.secrets, Clusters: c.clouds, WithoutClouds: c.withoutClouds,
 		Operation: operation.Config{
-			Members: c.cluster, Seal: c.sealer, Network: o.deposits.identity(),
-			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.notes, Version: o.version,
+			Members: c.cluster, Seal: c.sealer, Network: o.deposits.networkIdentity(),
+			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.readinessNotes, Version: o.version,
 		},
 	}
 }
 
-func (c *components) membership(maxFeatureLevel uint32) membership.Config {
+func (c *components) membershipConfig(maxFeatureLevel uint32) membership.Config {
 	cfg := membership.Config{
 		Node: c.node, Link: c.link, API: c.apiURL, Terms: c.depositSettings, Keys: c.sealer.Announced,
-		Founders: c.founders, Report: &c.report, Handlers: c.memberHandlers(), MaxFeatureLevel: maxFeatureLevel, Logger: c.log,
-		Objection: c.certificates.checkAuthorities,
+		Founders: c.initialMembers, Report: &c.membershipReport, Handlers: c.memberHandlers(), MaxFeatureLevel: maxFeatureLevel, Logger: c.log,
+		Objection: c.certificates.checkCAs,
 		// Unlike the C library, Go's resolver finds a name with a final dot in /etc/hosts too.
 		Resolver: &net.Resolver{PreferGo: true, StrictErrors: true},
 	}
-	if c.replicas != nil {
-		cfg.Scale = c.replicas
+	if c.replicaWatcher != nil {
+		cfg.Scale = c.replicaWatcher
 	}
 	return cfg
 }
 
-// checks returns the readiness checks that are added to the node's own.
-func (c *components) checks() []node.Check {
-	return append(c.certificates.checks(), c.report.Check())
+// readinessChecks returns the readiness checks that are added to the node's own.
+func (c *components) readinessChecks() []node.Check {
+	return append(c.certificates.checks(), c.membershipReport.Check())
 }
 
-// notes returns the lines of /readyz that do not affect readiness.
-func (c *components) notes() []node.Check {
+// readinessNotes returns the lines of /readyz that do not affect readiness.
+func (c *components) readinessNotes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	list = append(list, c.hangNotes()...)
 	list = append(list, c.chainNotes()...)
-	list = append(list, c.certificates.authorityNotes()...)
+	list = append(list, c.certificates.caNotes()...)
 	for _, check := range []node.Check{c.node.ProcessorCheck(), c.node.DiskSpeedCheck()} {
 		if !check.OK {
 			list = append(list, check)
@@ -349,8 +351,8 @@ func (c *components) notes() []node.Check {
 		list = append(list, c.auditFile.Check())
 	}
 	list = append(list, c.clockNote())
-	if c.pods != nil {
-		list = append(list, c.pods.Check())
+	if c.podWatcher != nil {
+		list = append(list, c.podWatcher.Check())
 	}
 	if c.withoutClouds {
 		list = append(list, cloudsOffNote(c.node.View()))

@@ -49,7 +49,7 @@ type depositOptions struct {
 	startBlock             uint64
 	startIndexes           []uint
 	indexAll               bool
-	unusedBefore           bool
+	seedUnusedBeforeStart  bool
 	withdrawalAddress      string
 	allowedOwners          []string
 	compounding, bls       bool
@@ -84,7 +84,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
 	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, "+
 		"such as the one that created the deposit contract; if the contract has older deposits, also set --seed-unused-before-start-block")
-	f.BoolVar(&o.unusedBefore, "seed-unused-before-start-block", false,
+	f.BoolVar(&o.seedUnusedBeforeStart, "seed-unused-before-start-block", false,
 		"confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
 	f.BoolVar(&o.indexAll, "index-all-deposits", false,
 		"read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
@@ -129,8 +129,8 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config:     depositindex.Config{RPC: o.rpc, Services: o.clients, Confirmations: o.confirmations, StartBlock: o.startBlock},
-		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
-		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys, StartIndexes: o.seedStarts(),
+		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.seedUnusedBeforeStart, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
+		MaxPerDay: o.maxPerDay, Off: o.disabled(), SpareKeys: o.spareKeys, StartIndexes: o.seedStartIndexes(),
 	}
 	hasCustomSlots := o.genesisTime != 0 && o.flags.Changed("seconds-per-slot")
 	if hasCustomSlots {
@@ -140,9 +140,9 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 		return cfg, fmt.Errorf("--%s %q: expected on or off", flagDeposits, o.onOff)
 	}
 	if len(o.rpc) == 0 {
-		return cfg, errors.Join(o.checkUnused(exits), cfg.Check())
+		return cfg, errors.Join(o.rejectUnusedFlags(exits), cfg.Check())
 	}
-	if o.unusedBefore && o.startBlock == 0 {
+	if o.seedUnusedBeforeStart && o.startBlock == 0 {
 		return cfg, errors.New("--seed-unused-before-start-block needs a --deposit-start-block above 0")
 	}
 	if o.maxPerDay < 0 || o.maxPerDay > math.MaxInt32 {
@@ -155,11 +155,11 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 		return cfg, fmt.Errorf("--max-fee-gwei %d: expected 1 to %d", o.maxFeeGwei, maxFeeGwei)
 	}
 	var err error
-	cfg.Network, err = o.networkOf()
+	cfg.Network, err = o.resolveNetwork()
 	if err != nil {
 		return cfg, err
 	}
-	watchOnly := o.off() && o.keystore+o.passwordFile+o.signer+o.signerAddress == ""
+	watchOnly := o.disabled() && o.keystore+o.passwordFile+o.signer+o.signerAddress == ""
 	cfg.Withdrawal, err = o.withdrawal()
 	if err != nil && (!watchOnly || o.withdrawalAddress != "") {
 		return cfg, err
@@ -169,7 +169,7 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 			return cfg, fmt.Errorf("--withdrawal-address: %w", err)
 		}
 	}
-	cfg.AllowedOwners, err = o.owners()
+	cfg.AllowedOwners, err = o.parseAllowedOwners()
 	if err != nil {
 		return cfg, err
 	}
@@ -184,7 +184,7 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 	return cfg, cfg.Check()
 }
 
-func (o *depositOptions) owners() (owners []common.Address, err error) {
+func (o *depositOptions) parseAllowedOwners() (owners []common.Address, err error) {
 	for _, text := range o.allowedOwners {
 		address, err := validator.ParseAddress(strings.TrimSpace(text))
 		if err != nil {
@@ -202,29 +202,29 @@ func (o *depositOptions) defaultPool() wire.PoolSpec {
 	}
 }
 
-func (o *depositOptions) seedStarts() (starts []uint64) {
+func (o *depositOptions) seedStartIndexes() (starts []uint64) {
 	for _, index := range o.startIndexes {
 		starts = append(starts, uint64(index))
 	}
 	return starts
 }
 
-// mayLackEvents reports whether the network can have genesis validators without a DepositEvent. Those of mainnet made deposits.
-func (o *depositOptions) mayLackEvents() bool { return o.network != "mainnet" }
+// mayLackDepositEvents reports whether the network can have genesis validators without a DepositEvent. Those of mainnet made deposits.
+func (o *depositOptions) mayLackDepositEvents() bool { return o.network != "mainnet" }
 
-// off reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
-func (o *depositOptions) off() bool { return o.onOff == "off" }
+// disabled reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
+func (o *depositOptions) disabled() bool { return o.onOff == "off" }
 
-// checkUnused is for nodes without an execution client. It rejects the deposit flags, because they would have no effect.
+// rejectUnusedFlags is for nodes without an execution client. It rejects the deposit flags, because they would have no effect.
 // --network is allowed, because it also determines the minimum quarantine of released keys (--rest-after-proof).
-func (o *depositOptions) checkUnused(exits bool) (err error) {
+func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,
 	}
 	if exits {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
 	}
-	if exits && o.mayLackEvents() {
+	if exits && o.mayLackDepositEvents() {
 		used = append(used, "seed-start-indexes") // The beacon node serves the search for genesis validators.
 	}
 	o.flags.VisitAll(func(f *pflag.Flag) {

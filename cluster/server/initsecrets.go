@@ -68,10 +68,10 @@ func newRenewCertificatesCommand() *cobra.Command {
 
 // secretsJob is one run of a command that creates or renews Secrets.
 type secretsJob struct {
-	work              func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error
-	plan              secrets.Plan
-	caCopy            secrets.CACopy
-	source, namespace string
+	work                  func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error
+	plan                  secrets.Plan
+	caCopy                secrets.CACopy
+	kubernetes, namespace string
 }
 
 func (j *secretsJob) copiesCA() bool { return j.caCopy != secrets.CACopy{} }
@@ -98,7 +98,7 @@ func (j *secretsJob) run(cmd *cobra.Command, _ []string) error {
 		}
 		namespace = strings.TrimSpace(string(text))
 	}
-	config, err := kubernetes.Config(j.source, nil)
+	config, err := kubernetes.Config(j.kubernetes, nil)
 	if err != nil {
 		return cli.UsageError(fmt.Errorf("--kubernetes: %w", err))
 	}
@@ -127,7 +127,7 @@ func newSecretsCommand(work func(context.Context, secrets.Patcher, secrets.Plan,
 	plan := &job.plan
 	cmd := &cobra.Command{Args: cobra.NoArgs, RunE: job.run}
 	f := cmd.Flags()
-	f.StringVar(&job.source, "kubernetes", kubernetes.InCluster, "Kubernetes API: in-cluster or a kubeconfig file")
+	f.StringVar(&job.kubernetes, "kubernetes", kubernetes.InCluster, "Kubernetes API: in-cluster or a kubeconfig file")
 	f.StringVar(&job.namespace, "namespace", "", "namespace of the Secrets (default: the pod's)")
 	f.StringVar(&plan.Prefix, "prefix", "keysteward", "prefix of the names of all other Secrets")
 	f.StringVar(&plan.KEK, "kek", "", "Secret for the key-encryption key (default: none)")

@@ -76,7 +76,7 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		c.apiURL = scheme + "://" + c.listener.Addr().String()
 	}
 	if c.certificates.raft != nil {
-		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise, c.certificates.security(c.founders, c.log))
+		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise, c.certificates.linkSecurity(c.initialMembers, c.log))
 	} else {
 		c.link, err = link.Listen(ctx, o.raftAddr, o.raftAdvertise)
 	}
@@ -88,9 +88,9 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 
 var errNotAPeer = errors.New("--peers does not include this node")
 
-// founders parses --peers, which lists the nodes that bootstrap the cluster. It fails unless this node is in that list,
+// initialMembers parses --peers, which lists the nodes that bootstrap the cluster. It fails unless this node is in that list,
 // matches the list's naming pattern, or was started with --invited.
-func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
+func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
 		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
 			name, o.raftAddr)
@@ -132,10 +132,10 @@ func (o *listenOptions) raftHost() string {
 // 1,024 connections between members, for the log, and for the connections to the chain and to Kubernetes.
 const reservedFiles = 1536
 
-// connections returns the maximum number of connections on each port for clients: the API's and the signer's. That is
+// connectionLimit returns the maximum number of connections on each port for clients: the API's and the signer's. That is
 // --max-connections, unless the process's limit on open files requires a lower number. If clients used all file descriptors,
-// other members could not connect. The ports get equal parts, so that a crowd at the API cannot close validators' connections.
-func (o *listenOptions) connections(withSigner bool, log *slog.Logger) int {
+// other members could not connect. The ports get equal parts, so that many clients of the API cannot close validators' connections.
+func (o *listenOptions) connectionLimit(withSigner bool, log *slog.Logger) int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return o.maxConnections

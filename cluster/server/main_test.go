@@ -33,7 +33,7 @@ type testServer struct {
 	stop               func()
 }
 
-// testServers returns the founders of a cluster without starting them.
+// testServers returns the initial members of a cluster without starting them.
 func testServers(t *testing.T, names ...string) (list []*testServer) {
 	t.Helper()
 	admin, hash := access.NewToken()

@@ -48,7 +48,7 @@ func componentsWithEverything(t *testing.T) *components {
 	require.NoError(t, o.check())
 	p, err := o.assemble(t.Context(), logqueue.New(io.Discard, logqueue.Text(slog.LevelError)))
 	require.NoError(t, err)
-	t.Cleanup(p.abandon)
+	t.Cleanup(p.closeUnstarted)
 	return p
 }
 
@@ -59,8 +59,8 @@ func tlsFlags(members, servers, callers pki.Files) []string {
 	}
 }
 
-// exported returns the labels of all metrics by name.
-func exported(r *prometheus.Registry) map[string][]string {
+// exportedMetrics returns the labels of all metrics by name.
+func exportedMetrics(r *prometheus.Registry) map[string][]string {
 	descs := make(chan *prometheus.Desc)
 	go func() {
 		defer close(descs)
@@ -80,8 +80,8 @@ type row struct{ kind, labels, help string }
 
 var rowOf = regexp.MustCompile("(?m)^\\| `(keysteward_[a-z0-9_]+)` \\| (\\w+) \\| ([^|]*)\\| ([^|]+) \\|$")
 
-// table returns the rows of all tables in docs/operate/monitoring.md.
-func table(t *testing.T) map[string]row {
+// documentedMetrics returns the rows of all tables in docs/operate/monitoring.md.
+func documentedMetrics(t *testing.T) map[string]row {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
 	require.NoError(t, err)
@@ -97,8 +97,8 @@ func table(t *testing.T) map[string]row {
 func TestEveryMetricIsInTheTable(t *testing.T) {
 	t.Parallel()
 	p := componentsWithEverything(t)
-	rows := table(t)
-	shown := exported(p.metrics)
+	rows := documentedMetrics(t)
+	shown := exportedMetrics(p.metrics)
 	families, err := p.metrics.Gather()
 	require.NoError(t, err)
 	for _, f := range families {
@@ -136,7 +136,7 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 		have[f.GetName()] = true
 	}
 	kinds := map[string]dto.MetricType{"counter": dto.MetricType_COUNTER, "gauge": dto.MetricType_GAUGE, "histogram": dto.MetricType_HISTOGRAM}
-	for name, r := range table(t) {
+	for name, r := range documentedMetrics(t) {
 		if have[name] {
 			continue
 		}

@@ -39,7 +39,7 @@ func (o *depositOptions) isMinimal() bool {
 	return o.preset == presetMinimal || looksMinimal
 }
 
-func (o *depositOptions) networkOf() (validator.Network, error) {
+func (o *depositOptions) resolveNetwork() (validator.Network, error) {
 	custom := o.chainID != 0 || o.contract != "" || o.forkVersion != "" || o.confirmations != 0
 	if o.network != networkCustom {
 		if custom {
@@ -67,8 +67,8 @@ func (o *depositOptions) networkOf() (validator.Network, error) {
 	return n, nil
 }
 
-// identity returns what the flags say about the network, or nil if they say nothing. Invalid flags are reported where they are used.
-func (o *depositOptions) identity() *fsmpb.Network {
+// networkIdentity returns what the flags say about the network, or nil if they say nothing. Invalid flags are reported where they are used.
+func (o *depositOptions) networkIdentity() *fsmpb.Network {
 	n := &fsmpb.Network{ChainId: o.chainID, GenesisTime: o.customGenesisTime()}
 	if public, err := validator.NetworkByName(o.network); err == nil {
 		n.ChainId = public.ChainID
@@ -81,10 +81,10 @@ func (o *depositOptions) identity() *fsmpb.Network {
 	return n
 }
 
-// splitIdentity divides [depositOptions.identity] into what the operator gave, and what the node
+// splitNetworkIdentity divides [depositOptions.networkIdentity] into what the operator gave, and what the node
 // learned from a beacon node or from its data folder.
-func (o *depositOptions) splitIdentity() (given, learned *fsmpb.Network) {
-	given = o.identity()
+func (o *depositOptions) splitNetworkIdentity() (given, learned *fsmpb.Network) {
+	given = o.networkIdentity()
 	learned = &fsmpb.Network{}
 	if given == nil || o.network != networkCustom {
 		return given, learned
@@ -201,7 +201,7 @@ func (o *options) needsNetworkParameters() bool {
 	return !hasIdentity || (needsGenesis && !hasGenesis)
 }
 
-// askBeaconNodes returns the answer that most beacon nodes give, so that one odd node does not decide. In a tie, the first wins.
+// askBeaconNodes returns the answer that most beacon nodes give, so that one misconfigured node does not decide. In a tie, the first wins.
 func askBeaconNodes(ctx context.Context, services *outside.Services, urls []string) (best beacon.Parameters, err error) {
 	answers := make([]beacon.Parameters, len(urls))
 	failures := make([]error, len(urls))
@@ -290,9 +290,9 @@ func (c *networkCache) write() error {
 	return nil
 }
 
-// follow keeps the file's genesis time equal to the recorded one until ctx ends. So a restart is enough after the record was
-// corrected, or after the node learned its time from an odd beacon node.
-func (c *networkCache) follow(ctx context.Context, view func() *fsm.View, log *slog.Logger) {
+// syncGenesisTime keeps the file's genesis time equal to the recorded one until ctx ends. So a restart is enough after the record was
+// corrected, or after the node learned its time from a misconfigured beacon node.
+func (c *networkCache) syncGenesisTime(ctx context.Context, view func() *fsm.View, log *slog.Logger) {
 	for ended := false; !ended; {
 		ended = sleep.For(ctx, cacheInterval) != nil // The last comparison covers a restart right after a correction.
 		seconds := view().Meta().GetNetwork().GetGenesisTime()
@@ -307,7 +307,7 @@ func (c *networkCache) follow(ctx context.Context, view func() *fsm.View, log *s
 	}
 }
 
-// addGenesis adds what follows and records the genesis time of a custom network. It must run before the node is opened.
+// addGenesis adds the components that watch and record the genesis time of a custom network. It must run before the node is opened.
 func (o *options) addGenesis(c *components) error {
 	if o.beaconAPI == "" || o.deposits.network != networkCustom {
 		return nil

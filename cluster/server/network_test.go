@@ -47,7 +47,7 @@ func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 	}
 	requireLearned := func(d *depositOptions, err error) {
 		require.NoError(t, err)
-		network, err := d.networkOf()
+		network, err := d.resolveNetwork()
 		require.NoError(t, err)
 		require.EqualValues(t, 32382, network.ChainID)
 		require.Equal(t, [4]byte{0x10, 0, 0, 0x38}, network.ForkVersion)
@@ -114,7 +114,7 @@ func TestNetworksWithoutOpenDepositsWarn(t *testing.T) {
 	warnings := func(network string) string {
 		var log strings.Builder
 		o := &options{deposits: depositOptions{network: network}}
-		o.warn(slog.New(slog.NewTextHandler(&log, nil)))
+		o.warnOfRiskyFlags(slog.New(slog.NewTextHandler(&log, nil)))
 		return log.String()
 	}
 	require.Contains(t, warnings("holesky"), "shut down")
@@ -173,8 +173,8 @@ func TestOneOddBeaconNodeDoesNotDefineTheNetwork(t *testing.T) {
 	require.Equal(t, "1798000000", p.GenesisTime)
 }
 
-// parsed returns the options of a server with these flags.
-func parsed(t *testing.T, flags ...string) *options {
+// parseOptions returns the options of a server with these flags.
+func parseOptions(t *testing.T, flags ...string) *options {
 	t.Helper()
 	o := &options{}
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -185,9 +185,9 @@ func parsed(t *testing.T, flags ...string) *options {
 
 func TestOnlyGivenParametersDecideReadiness(t *testing.T) {
 	t.Parallel()
-	o := parsed(t, "--network=custom", "--beacon-api", minimalBeaconNode(t).URL, "--genesis-time=1798000000")
+	o := parseOptions(t, "--network=custom", "--beacon-api", minimalBeaconNode(t).URL, "--genesis-time=1798000000")
 	require.NoError(t, o.learnNetwork(t.Context()))
-	given, learned := o.deposits.splitIdentity()
+	given, learned := o.deposits.splitNetworkIdentity()
 	require.Equal(t, "genesis time 1798000000", fsm.DescribeNetwork(given))
 	require.Regexp(t, `^chain ID 32382 and genesis validators root 0x5a0+$`, fsm.DescribeNetwork(learned))
 
@@ -195,7 +195,7 @@ func TestOnlyGivenParametersDecideReadiness(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, [32]byte{0x5a}, cfg.Network.GenesisValidatorsRoot, "a beacon node with another root is foreign")
 
-	given, learned = parsed(t, "--network=mainnet").deposits.splitIdentity()
+	given, learned = parseOptions(t, "--network=mainnet").deposits.splitNetworkIdentity()
 	require.Contains(t, fsm.DescribeNetwork(given), "chain ID 1 and genesis validators root")
 	require.Equal(t, "an unknown network", fsm.DescribeNetwork(learned))
 }
@@ -203,7 +203,7 @@ func TestOnlyGivenParametersDecideReadiness(t *testing.T) {
 func TestStartIndexesNeedNoExecutionClientIfGenesisValidatorsAreSearched(t *testing.T) {
 	t.Parallel()
 	config := func(network, index string, hasBeaconNode bool) (deposits.Config, error) {
-		return parsed(t, "--network", network, "--seed-start-indexes", index).deposits.config(hasBeaconNode)
+		return parseOptions(t, "--network", network, "--seed-start-indexes", index).deposits.config(hasBeaconNode)
 	}
 	cfg, err := config("custom", "4711", true)
 	require.NoError(t, err)

@@ -65,12 +65,12 @@ func (o *nodeOptions) open(c *components, network *fsmpb.Network) (err error) {
 	cfg := node.Config{
 		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
 		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
-		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.unfit, MinFreeDisk: o.minFreeDisk.bytes,
+		Sealer: c.sealer, Logger: c.log, Checks: c.readinessChecks, Unfit: c.whyUnfitToLead, MinFreeDisk: o.minFreeDisk.bytes,
 		SnapshotsKept: o.snapshotsKept, Network: network, CheckChain: c.checkChain,
 		Tracer: c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
 	}
-	if c.ledger != nil {
-		cfg.Applied = c.ledger.Observe
+	if c.epochLedger != nil {
+		cfg.Applied = c.epochLedger.Observe
 	}
 	c.node, err = node.Open(cfg, c.link)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 
 const patience = 30 * time.Second
 
-// running starts a cluster of one node. stop does not wait for its end.
-func running(t *testing.T, more ...string) (url string, stop func(), done <-chan int) {
+// startSingleNode starts a cluster of one node. stop does not wait for its end.
+func startSingleNode(t *testing.T, more ...string) (url string, stop func(), done <-chan int) {
 	t.Helper()
 	api := porttest.Reserve(t).String()
 	raft := porttest.Reserve(t).String()
@@ -46,8 +46,8 @@ func running(t *testing.T, more ...string) (url string, stop func(), done <-chan
 	return "http://" + api, cancel, ended
 }
 
-// ready returns status 0 if the node is unreachable.
-func ready(t *testing.T, url string) (status int, lines string) {
+// getReadiness returns status 0 if the node is unreachable.
+func getReadiness(t *testing.T, url string) (status int, lines string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/readyz", nil)
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func ready(t *testing.T, url string) (status int, lines string) {
 func requireReady(t *testing.T, url string, want int, text string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		status, lines := ready(t, url)
+		status, lines := getReadiness(t, url)
 		return status == want && strings.Contains(lines, text)
 	}, patience, 10*time.Millisecond, "%s: %d %s", url, want, text)
 }
@@ -72,13 +72,13 @@ func requireReady(t *testing.T, url string, want int, text string) {
 func TestNodeReportsNotReadyBeforeItClosesItsPort(t *testing.T) {
 	t.Parallel()
 	const drain = 4 * time.Second
-	url, stop, done := running(t, "--drain", drain.String())
+	url, stop, done := startSingleNode(t, "--drain", drain.String())
 	requireReady(t, url, http.StatusOK, "")
 	began := time.Now()
 	stop()
 	requireReady(t, url, http.StatusServiceUnavailable, "shutting down")
 	require.Eventually(t, func() bool {
-		status, _ := ready(t, url)
+		status, _ := getReadiness(t, url)
 		return status == 0
 	}, patience, 10*time.Millisecond, "the port closes")
 	require.GreaterOrEqual(t, time.Since(began), drain)
@@ -87,10 +87,10 @@ func TestNodeReportsNotReadyBeforeItClosesItsPort(t *testing.T) {
 
 func TestNodeWithoutFreeDiskIsNotReady(t *testing.T) {
 	t.Parallel()
-	url, _, _ := running(t, "--min-free-disk", "1Ei")
+	url, _, _ := startSingleNode(t, "--min-free-disk", "1Ei")
 	requireReady(t, url, http.StatusServiceUnavailable, "is nearly full")
 	requireReady(t, url, http.StatusServiceUnavailable, `"low":true`)
-	off, _, _ := running(t, "--min-free-disk", "0")
+	off, _, _ := startSingleNode(t, "--min-free-disk", "0")
 	requireReady(t, off, http.StatusOK, "")
 }
 
@@ -99,9 +99,9 @@ func TestShutdownAbandonsWhatHangs(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		own := errors.New("its own error")
 		release := make(chan struct{})
-		require.ErrorIs(t, within(time.Minute, func() error { <-time.After(time.Second); return own }), own)
+		require.ErrorIs(t, callWithTimeout(time.Minute, func() error { <-time.After(time.Second); return own }), own)
 		begin := time.Now()
-		err := within(time.Minute, func() error { <-release; return nil })
+		err := callWithTimeout(time.Minute, func() error { <-release; return nil })
 		require.ErrorIs(t, err, errStillRunning)
 		require.ErrorContains(t, err, "TestShutdownAbandonsWhatHangs", "the error contains the stacks")
 		require.Equal(t, time.Minute, time.Since(begin))

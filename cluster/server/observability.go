@@ -90,8 +90,8 @@ func (o *observabilityOptions) start(ctx context.Context, version, name string, 
 	return t, nil
 }
 
-// registry returns the metrics of the process and of the components opened so far.
-func (c *components) registry() (*prometheus.Registry, error) {
+// newRegistry returns the metrics of the process and of the components opened so far.
+func (c *components) newRegistry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.MustRegister(c.hangMetrics()...)
@@ -100,7 +100,7 @@ func (c *components) registry() (*prometheus.Registry, error) {
 		r.MustRegister(c.podTokens.Metrics())
 	}
 	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()), r.Register(memoryMetric()),
-		r.Register(c.report.Metrics()), c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
+		r.Register(c.membershipReport.Metrics()), c.certificates.registerMetrics(r), c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}

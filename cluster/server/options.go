@@ -40,14 +40,15 @@ type options struct {
 	logicalClouds     string
 }
 
-type subject struct {
+// flagTopic is a heading of the server's help, with the function that registers its flags.
+type flagTopic struct {
 	name string
 	bind func(*pflag.FlagSet)
 }
 
-// subjects returns the groups of flags, in the order of docs/reference/configuration.md.
-func (o *options) subjects() []subject {
-	return []subject{
+// flagTopics returns the groups of flags, in the order of docs/reference/configuration.md.
+func (o *options) flagTopics() []flagTopic {
+	return []flagTopic{
 		{"Node", o.node.bind},
 		{"Addresses and members", o.listen.bind},
 		{"TLS", o.tls.bind},
@@ -83,7 +84,7 @@ func (o *options) subjects() []subject {
 }
 
 func (o *options) bind(f *pflag.FlagSet) {
-	for _, s := range o.subjects() {
+	for _, s := range o.flagTopics() {
 		s.bind(f)
 	}
 }
@@ -98,7 +99,7 @@ type FlagGroup struct {
 func FlagGroups() []FlagGroup {
 	var o options
 	var groups []FlagGroup
-	for _, s := range o.subjects() {
+	for _, s := range o.flagTopics() {
 		flags := pflag.NewFlagSet(s.name, pflag.ContinueOnError)
 		flags.SortFlags = false
 		s.bind(flags)
@@ -119,7 +120,7 @@ func (o *options) check() error {
 	}
 	publicNetwork := o.deposits.network != "" && o.deposits.network != networkCustom
 	if len(o.deposits.rpc) > 0 || publicNetwork {
-		if _, err := o.deposits.networkOf(); err != nil {
+		if _, err := o.deposits.resolveNetwork(); err != nil {
 			return err
 		}
 	}
@@ -161,9 +162,9 @@ func (o *options) check() error {
 }
 
 func (o *options) checkPeers() error {
-	_, err := o.listen.founders(o.node.name)
+	_, err := o.listen.initialMembers(o.node.name)
 	if errors.Is(err, errNotAPeer) && o.node.name == o.node.hostName {
-		return nil // The machine may get its name later, so assemble reports this.
+		return nil // The host may get its name later, so assemble reports this.
 	}
 	return err
 }
@@ -213,18 +214,18 @@ func (o *options) checkTimes() error {
 	return o.node.checkElections()
 }
 
-// warn logs a warning for flag values that are valid but probably a mistake.
-func (o *options) warn(log *slog.Logger) {
-	if n, err := o.deposits.networkOf(); err == nil && n.Warning != "" {
+// warnOfRiskyFlags logs a warning for flag values that are valid but probably a mistake.
+func (o *options) warnOfRiskyFlags(log *slog.Logger) {
+	if n, err := o.deposits.resolveNetwork(); err == nil && n.Warning != "" {
 		log.Warn("deposits may fail on this network", "network", n.Name, "reason", n.Warning)
 	}
-	if n, err := o.deposits.networkOf(); err == nil && n.Name != networkCustom && o.deposits.bls {
+	if n, err := o.deposits.resolveNetwork(); err == nil && n.Name != networkCustom && o.deposits.bls {
 		log.Warn("--bls-withdrawal can lose the stake", "reason", validator.BLSWarning)
 	}
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
 		log.Warn("only tokens from the cluster state are accepted; a new cluster has none: set --token-hashes or --tls-client-ca")
 	}
-	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.off() && o.deposits.maxPerDay == 0 {
+	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.disabled() && o.deposits.maxPerDay == 0 {
 		log.Warn("no daily deposit limit for pods: set --max-deposits-per-day", "pods", o.callers.pods)
 	}
 }

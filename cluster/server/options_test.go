@@ -210,7 +210,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 	}
 }
 
-func TestNodeBesideFoundersContinuesTheirSeries(t *testing.T) {
+func TestNodeBesideInitialMembersContinuesTheirSeries(t *testing.T) {
 	t.Parallel()
 	peers := []string{"ks-0=ks-0.p:1", "ks-1=ks-1.p:1"}
 	for name, c := range map[string]struct {
@@ -227,10 +227,10 @@ func TestNodeBesideFoundersContinuesTheirSeries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := &listenOptions{raftAdvertise: c.advertised, raftAddr: "127.0.0.1:8300", peers: peers}
-			list, err := o.founders(c.name)
+			list, err := o.initialMembers(c.name)
 			if c.says != "" {
 				o.invited = true
-				_, invited := o.founders(c.name)
+				_, invited := o.initialMembers(c.name)
 				require.NoError(t, invited, "an operator can add it")
 			}
 			if c.says == "" {

@@ -21,7 +21,7 @@ import (
 
 // addOverview configures the cluster overview, including the status reports that the members exchange for it.
 func (o *options) addOverview(c *components, d deposits.Config) {
-	c.members = c.link.Client(time.Minute).Transport
+	c.memberTransport = c.link.Client(time.Minute).Transport
 	c.overview = overview.Config{
 		Network: o.deposits.network,
 		Reports: overview.NewReports(func() overview.Report {
@@ -29,9 +29,9 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 			r.HoldsLevel = o.node.maxFeatureLevel > 0 && o.node.maxFeatureLevel < fsm.FeatureLevel
 			r.WithoutExecution = !d.Configured()
 			return r
-		}, c.members),
-		Epochs:      c.ledger,
-		KeyEpochs:   func(index uint64) beacon.RecentDuties { return c.watcher.Recent(index) },
+		}, c.memberTransport),
+		Epochs:      c.epochLedger,
+		KeyEpochs:   func(index uint64) beacon.RecentDuties { return c.dutyWatcher.Recent(index) },
 		LearnBackup: c.learnBackup,
 		Gloas:       execution.GloasTime(o.deposits.network),
 	}
@@ -68,7 +68,7 @@ func (c *components) ownReport(version string) overview.Report {
 	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
 	r.DiskHangs = c.node.DiskHangs() != nil
 	r.SuspectClocks = c.node.WallClock().Suspects()
-	for _, check := range append(c.node.Checks(), c.notes()...) {
+	for _, check := range append(c.node.Checks(), c.readinessNotes()...) {
 		if !check.OK {
 			r.Failing[check.Name] = check.Detail
 		}

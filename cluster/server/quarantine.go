@@ -27,15 +27,15 @@ const minLease = 3 * fsm.MaxTickMS * time.Millisecond
 
 // quarantineOptions are the flags about when a released key can be assigned again.
 type quarantineOptions struct {
-	witness        string
-	restAfterProof time.Duration
-	leaseDuration  time.Duration
+	witness              string
+	quarantineAfterProof time.Duration
+	leaseDuration        time.Duration
 }
 
 func (o *quarantineOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.witness, "witness", validators.WitnessOperator, "source of proof that a pod terminated: kubernetes (needs --kubernetes; "+
 		"operators can also confirm), operator, or none (a release is proof)")
-	f.DurationVar(&o.restAfterProof, "rest-after-proof", defaultQuarantine,
+	f.DurationVar(&o.quarantineAfterProof, "rest-after-proof", defaultQuarantine,
 		"quarantine after proof of termination, in cluster time; shorter than the default only on a custom network")
 	f.DurationVar(&o.leaseDuration, "lease-duration", 0, "cluster time until an unrenewed lease expires; signing stops at half of it; "+
 		"at least 3m except on a custom network. Same on all nodes (0: no leases)")
@@ -43,8 +43,8 @@ func (o *quarantineOptions) bind(f *pflag.FlagSet) {
 
 func (o *quarantineOptions) checkTimes(customNetwork bool) error {
 	switch {
-	case o.restAfterProof < 0, o.restAfterProof < defaultQuarantine && !customNetwork:
-		return fmt.Errorf("--rest-after-proof %v: at least %v except on a custom network", o.restAfterProof, defaultQuarantine)
+	case o.quarantineAfterProof < 0, o.quarantineAfterProof < defaultQuarantine && !customNetwork:
+		return fmt.Errorf("--rest-after-proof %v: at least %v except on a custom network", o.quarantineAfterProof, defaultQuarantine)
 	case o.leaseDuration < 0, o.leaseDuration%time.Millisecond != 0, o.leaseDuration != 0 && o.leaseDuration < minLease && !customNetwork:
 		return fmt.Errorf("--lease-duration %v: 0, or at least %v except on a custom network", o.leaseDuration, minLease)
 	}
@@ -74,9 +74,9 @@ func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, reg
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
-	c.pods, err = pods.New(pods.Config{
+	c.podWatcher, err = pods.New(pods.Config{
 		Kubernetes: config, View: c.node.View, Namespaces: callers.allowedNamespaces, Node: c.node.ID(),
-		RestAfterProof: o.restAfterProof, Logger: c.log, Metrics: registry,
+		RestAfterProof: o.quarantineAfterProof, Logger: c.log, Metrics: registry,
 	})
 	if err != nil {
 		return fmt.Errorf("--witness %s: %w", o.witness, err)
@@ -85,17 +85,17 @@ func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, reg
 }
 
 func (c *components) podControllers() []node.Controller {
-	if c.pods == nil {
+	if c.podWatcher == nil {
 		return nil
 	}
 	return []node.Controller{node.AfterRestoreConfirmed(node.ControllerFunc("pods", func(ctx context.Context, s *node.Session) error {
-		return c.pods.Controller().Run(ctx, s)
+		return c.podWatcher.Controller().Run(ctx, s)
 	}))}
 }
 
-// podRefused posts a Kubernetes Event on a pod that is not allowed to request keys.
-func (c *components) podRefused(pod podtoken.Pod, reason string) {
-	if c.pods != nil {
-		c.pods.Post(pod.Namespace, pod.Name, pod.UID, true, pods.EventNotAllowed, reason)
+// postRefusalEvent posts a Kubernetes Event on a pod that is not allowed to request keys.
+func (c *components) postRefusalEvent(pod podtoken.Pod, reason string) {
+	if c.podWatcher != nil {
+		c.podWatcher.Post(pod.Namespace, pod.Name, pod.UID, true, pods.EventNotAllowed, reason)
 	}
 }

@@ -122,7 +122,7 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 }
 
 func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
-	done, err := node.Recover(node.Recovery{DataDir: o.dataDir, Address: o.advertise, By: operator(), Logger: log, Now: time.Now()})
+	done, err := node.Recover(node.Recovery{DataDir: o.dataDir, Address: o.advertise, By: operatorName(), Logger: log, Now: time.Now()})
 	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
@@ -143,7 +143,7 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 		}
 		others = true
 		fmt.Fprintf(out, "  %s at %s%s\n",
-			m.ID, m.Address, map[bool]string{true: "   WARNING: a process listens there now"}[listens(cmd.Context(), m.Address)])
+			m.ID, m.Address, map[bool]string{true: "   WARNING: a process listens there now"}[isListening(cmd.Context(), m.Address)])
 	}
 	fmt.Fprint(out, afterRecovery)
 	return nil
@@ -157,7 +157,7 @@ you confirm. Once all nodes run, this command prints the next steps:
   keysteward restore status
 `
 
-func listens(ctx context.Context, address string) bool {
+func isListening(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -168,8 +168,8 @@ func listens(ctx context.Context, address string) bool {
 	return true
 }
 
-// operator is the name for the audit record: USER@HOST.
-func operator() string {
+// operatorName is the name for the audit record: USER@HOST.
+func operatorName() string {
 	name := "nobody"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
@@ -193,14 +193,14 @@ func showInspection(w io.Writer, i node.Inspection) {
 	row("snapshot", "term %d, index %d", i.SnapshotTerm, i.SnapshotIndex)
 	meta := i.View.Meta()
 	row("applied, including the whole log", "index %d", meta.GetAppliedIndex())
-	row("state", "%s; audit records up to %d", counts(i.View), meta.GetNextAudit())
+	row("state", "%s; audit records up to %d", describeKeyCounts(i.View), meta.GetNextAudit())
 	for _, m := range i.Members {
 		row("member", "%s at %s%s", m.ID, m.Address, map[bool]string{false: ", non-voting"}[m.Voter])
 	}
 	_ = t.Flush()
 }
 
-func counts(v *fsm.View) string {
+func describeKeyCounts(v *fsm.View) string {
 	keys := uint64(0)
 	byState := v.Meta().GetKeyCounts()
 	for _, n := range byState {

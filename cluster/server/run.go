@@ -18,7 +18,7 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g, background := errgroup.WithContext(background)
-	for _, run := range c.background() {
+	for _, run := range c.backgroundTasks() {
 		g.Go(func() error { return run(background) })
 	}
 	var failure error
@@ -42,15 +42,15 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	// first is nil if none of the goroutines has failed.
 	first := context.Cause(background)
 	stop()
-	err := within(o.shutdown+stopTimeout, g.Wait)
+	err := callWithTimeout(o.shutdown+stopTimeout, g.Wait)
 	if errors.Is(err, errStillRunning) {
 		err = errors.Join(first, err)
 	}
 	return errors.Join(failure, err)
 }
 
-// background returns the functions that run on every node, whether or not it is the leader.
-func (c *components) background() []func(context.Context) error {
+// backgroundTasks returns the functions that run on every node, whether or not it is the leader.
+func (c *components) backgroundTasks() []func(context.Context) error {
 	list := []func(context.Context) error{
 		func(ctx context.Context) error { c.node.LogReadiness(ctx); return nil },
 		func(ctx context.Context) error { return c.sealer.Run(ctx, c.node.View) },
@@ -66,20 +66,23 @@ func (c *components) background() []func(context.Context) error {
 		list = append(list, func(ctx context.Context) error { source.Run(ctx); return nil })
 	}
 	if c.podTokens != nil {
-		list = append(list, func(ctx context.Context) error { c.podTokens.FollowKeys(ctx, c.reviewer.PublicKeys, c.log); return nil })
+		list = append(list, func(ctx context.Context) error {
+			c.podTokens.FollowKeys(ctx, c.tokenReviewer.PublicKeys, c.log)
+			return nil
+		})
 		list = append(list, func(ctx context.Context) error { c.podTokens.Probe(ctx); return nil })
 	}
-	if c.ledger != nil {
-		list = append(list, func(ctx context.Context) error { c.ledger.Run(ctx); return nil })
+	if c.epochLedger != nil {
+		list = append(list, func(ctx context.Context) error { c.epochLedger.Run(ctx); return nil })
 	}
 	if c.genesis != nil {
 		list = append(list, func(ctx context.Context) error { c.genesis.Watch(ctx); return nil })
 	}
 	if c.networkCache != nil {
-		list = append(list, func(ctx context.Context) error { c.networkCache.follow(ctx, c.node.View, c.log); return nil })
+		list = append(list, func(ctx context.Context) error { c.networkCache.syncGenesisTime(ctx, c.node.View, c.log); return nil })
 	}
-	if c.pods != nil {
-		list = append(list, c.pods.Run)
+	if c.podWatcher != nil {
+		list = append(list, c.podWatcher.Run)
 	}
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Run)
@@ -89,8 +92,8 @@ func (c *components) background() []func(context.Context) error {
 			return c.signerAPI.Serve(ctx, c.signerListener, c.tls)
 		})
 	}
-	if c.replicas != nil {
-		list = append(list, c.replicas.Run)
+	if c.replicaWatcher != nil {
+		list = append(list, c.replicaWatcher.Run)
 	}
 	if c.backups != nil {
 		list = append(list, c.backups.Run)
@@ -107,9 +110,9 @@ const (
 
 var errStillRunning = errors.New("shutdown timed out: exiting with goroutines still running")
 
-// within calls do and waits for it, but no longer than limit, because a process that hangs would never be restarted. After a
+// callWithTimeout calls do and waits for it, but no longer than limit, because a process that hangs would never be restarted. After a
 // timeout, the error wraps errStillRunning and contains the stacks of all goroutines.
-func within(limit time.Duration, do func() error) error {
+func callWithTimeout(limit time.Duration, do func() error) error {
 	done := make(chan error, 1)
 	// If do hangs, this goroutine remains until the process exits.
 	go func() { done <- do() }()
@@ -128,8 +131,8 @@ func (c *components) close() error {
 	return errors.Join(c.node.Close(), c.deposits.Index().Close(), c.closeAuditFile())
 }
 
-// abandon closes what was opened for a node that never ran.
-func (c *components) abandon() {
+// closeUnstarted closes what was opened for a node that never ran.
+func (c *components) closeUnstarted() {
 	_ = c.closeAuditFile()
 	if c.listener != nil {
 		_ = c.listener.Close()
@@ -138,7 +141,7 @@ func (c *components) abandon() {
 		_ = c.signerListener.Close()
 	}
 	if c.node != nil {
-		_ = within(closeTimeout, c.node.Close)
+		_ = callWithTimeout(closeTimeout, c.node.Close)
 	} else if c.link != nil {
 		_ = c.link.Close()
 	}

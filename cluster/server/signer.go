@@ -140,9 +140,9 @@ func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beac
 	return beacon.NewForkVersions(cfg, chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
-// unfit returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate,
+// whyUnfitToLead returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate,
 // a disputed network and a wall clock that differs from the signer's time, even if it is not outvoted.
-func (c *components) unfit() string {
+func (c *components) whyUnfitToLead() string {
 	if s := c.openedSigner.Load(); s != nil {
 		if err := s.CheckClock(); err != nil {
 			return err.Error()
@@ -151,7 +151,7 @@ func (c *components) unfit() string {
 			return reason
 		}
 	}
-	return c.certificates.unfit()
+	return c.certificates.whyUnfitToLead()
 }
 
 // exitDomain returns the function that provides the signing domain of voluntary exits, or nil without --signer-operations.
@@ -172,7 +172,7 @@ func (o *signerOptions) exitDomain(cfg validators.Config) func(context.Context) 
 
 func (o *depositOptions) genesisForkVersion() ([4]byte, error) {
 	if o.network != networkCustom {
-		n, err := o.networkOf()
+		n, err := o.resolveNetwork()
 		return n.ForkVersion, err
 	}
 	version, err := hex.DecodeString(strings.TrimPrefix(o.forkVersion, "0x"))

@@ -37,7 +37,7 @@ func TestSignInFlags(t *testing.T) {
 	}
 }
 
-func TestSignInFollowsItsFiles(t *testing.T) {
+func TestSignInReloadsItsFiles(t *testing.T) {
 	t.Parallel()
 	provider := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(provider.Close)

@@ -57,7 +57,7 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
 	if namespace, name, ok := strings.Cut(o.name, "/"); ok {
-		c.replicas, err = statefulset.New(statefulset.Config{
+		c.replicaWatcher, err = statefulset.New(statefulset.Config{
 			Kubernetes: config, Namespace: namespace, Name: name, Logger: c.log,
 		})
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
+// tlsOptions are the flags about the certificates of the API port and the Raft port.
 type tlsOptions struct {
 	api, raft pki.Files
 }
@@ -83,9 +84,9 @@ func (t *tlsOptions) open(raftHost string, log *slog.Logger) (c certificates, er
 	return c, nil
 }
 
-func (c certificates) security(founders []membership.Peer, log *slog.Logger) link.Security {
-	s := link.Security{Certificates: c.raft, AllowHost: membership.PatternOf(founders).MatchesHost, Logger: log}
-	for _, f := range founders {
+func (c certificates) linkSecurity(initialMembers []membership.Peer, log *slog.Logger) link.Security {
+	s := link.Security{Certificates: c.raft, AllowHost: membership.PatternOf(initialMembers).MatchesHost, Logger: log}
+	for _, f := range initialMembers {
 		s.Founders = append(s.Founders, f.Raft)
 	}
 	return s
@@ -111,9 +112,9 @@ func (c certificates) checks() []node.Check {
 	return list
 }
 
-// unfit returns why this node should not lead, or an empty string. A node with expired certificates keeps its open
+// whyUnfitToLead returns why this node should not lead, or an empty string. A node with expired certificates keeps its open
 // connections to other members and could stay the leader, although no client can connect to it.
-func (c certificates) unfit() string {
+func (c certificates) whyUnfitToLead() string {
 	for _, check := range c.checks() {
 		if !check.OK {
 			return check.Name + ": " + check.Detail
@@ -122,7 +123,7 @@ func (c certificates) unfit() string {
 	return ""
 }
 
-func (c certificates) register(r prometheus.Registerer) error {
+func (c certificates) registerMetrics(r prometheus.Registerer) error {
 	for _, s := range c.sources() {
 		// The sources export metrics with the same names, which differ in a label.
 		if err := r.Register(s); err != nil {
@@ -132,9 +133,9 @@ func (c certificates) register(r prometheus.Registerer) error {
 	return nil
 }
 
-// checkAuthorities returns what is wrong with the certificate authorities in use. No cluster is bootstrapped with such a fault. One
+// checkCAs returns what is wrong with the certificate authorities in use. No cluster is bootstrapped with such a fault. One
 // that exists keeps running and reports it, because its validators would otherwise stop at an upgrade.
-func (c certificates) checkAuthorities() error {
+func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
 			return fmt.Errorf("a caller's certificate can make a member, because %s in --raft-tls-ca covers %s in --tls-client-ca: "+
@@ -149,17 +150,17 @@ func (c certificates) checkAuthorities() error {
 	return nil
 }
 
-// authorityNotes returns the line of /readyz for a fault of the certificate authorities.
-func (c certificates) authorityNotes() []node.Check {
-	if err := c.checkAuthorities(); err != nil {
+// caNotes returns the line of /readyz for a fault of the certificate authorities.
+func (c certificates) caNotes() []node.Check {
+	if err := c.checkCAs(); err != nil {
 		return []node.Check{{Name: overview.AuthoritiesCheck, Detail: err.Error()}}
 	}
 	return nil
 }
 
-// admitAuthorities refuses to start a node whose certificate authorities cannot lead to a safe, working cluster.
-func (c *components) admitAuthorities(ctx context.Context) error {
-	fault := c.certificates.checkAuthorities()
+// refuseUnsuitableCAs refuses to start a node whose certificate authorities cannot lead to a safe, working cluster.
+func (c *components) refuseUnsuitableCAs(ctx context.Context) error {
+	fault := c.certificates.checkCAs()
 	if fault == nil {
 		return nil
 	}

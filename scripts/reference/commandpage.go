@@ -18,16 +18,16 @@ func commandPage(root *cobra.Command) string {
 	root.InitDefaultCompletionCmd()
 	var page strings.Builder
 	page.WriteString(commandsIntroduction)
-	for _, cmd := range offered(root) {
+	for _, cmd := range listedSubcommands(root) {
 		fmt.Fprintf(&page, "\n## %s\n", cmd.Name())
-		describe(&page, cmd)
+		describeCommand(&page, cmd)
 	}
 	return page.String()
 }
 
-// describe writes the usage, summary and examples of a command and of all commands below it.
-func describe(page *strings.Builder, cmd *cobra.Command) {
-	fmt.Fprintf(page, "\n`%s %s`: %s.\n", cmd.Parent().CommandPath(), cmd.Use, text(cmd.Short))
+// describeCommand writes the usage, summary and examples of a command and of all commands below it.
+func describeCommand(page *strings.Builder, cmd *cobra.Command) {
+	fmt.Fprintf(page, "\n`%s %s`: %s.\n", cmd.Parent().CommandPath(), cmd.Use, escapeMarkdown(cmd.Short))
 	if cmd.Example != "" {
 		page.WriteString("\n")
 	}
@@ -35,13 +35,13 @@ func describe(page *strings.Builder, cmd *cobra.Command) {
 	for line := range strings.Lines(cmd.Example) {
 		fmt.Fprintln(page, strings.TrimRight("  "+line, " \n"))
 	}
-	for _, child := range offered(cmd) {
-		describe(page, child)
+	for _, child := range listedSubcommands(cmd) {
+		describeCommand(page, child)
 	}
 }
 
-// offered returns the subcommands that the help lists.
-func offered(parent *cobra.Command) []*cobra.Command {
+// listedSubcommands returns the subcommands that the help lists.
+func listedSubcommands(parent *cobra.Command) []*cobra.Command {
 	var commands []*cobra.Command
 	for _, cmd := range parent.Commands() {
 		if cmd.IsAvailableCommand() {

@@ -16,7 +16,7 @@ func manPages(root *cobra.Command, folder string, date time.Time) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // documentation is public
 		return err
 	}
-	prepare(root)
+	escapeForManPage(root)
 	header := &doc.GenManHeader{Section: "1", Source: "Keysteward", Manual: "Keysteward Manual", Date: &date}
 	if err := doc.GenManTree(root, header, folder); err != nil {
 		return fmt.Errorf("man pages: %w", err)
@@ -24,15 +24,15 @@ func manPages(root *cobra.Command, folder string, date time.Time) error {
 	return nil
 }
 
-// prepare escapes the texts of a command and its subcommands, because man pages are generated from
+// escapeForManPage escapes the texts of a command and its subcommands, because man pages are generated from
 // Markdown.
-func prepare(cmd *cobra.Command) {
+func escapeForManPage(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true
-	cmd.Short = text(cmd.Short)
-	cmd.Long = text(cmd.Long)
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { f.Usage = text(f.Usage) })
+	cmd.Short = escapeMarkdown(cmd.Short)
+	cmd.Long = escapeMarkdown(cmd.Long)
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { f.Usage = escapeMarkdown(f.Usage) })
 	for _, child := range cmd.Commands() {
-		prepare(child)
+		escapeForManPage(child)
 	}
 }
 

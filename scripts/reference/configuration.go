@@ -23,9 +23,9 @@ func configuration(groups []server.FlagGroup) string {
 	var page strings.Builder
 	page.WriteString(introduction)
 	for _, group := range groups {
-		fmt.Fprintf(&page, "\n## %s\n\n| Flag | Environment variable | Default | Description |\n| --- | --- | --- | --- |\n", text(group.Subject))
+		fmt.Fprintf(&page, "\n## %s\n\n| Flag | Environment variable | Default | Description |\n| --- | --- | --- | --- |\n", escapeMarkdown(group.Subject))
 		group.Flags.VisitAll(func(f *pflag.Flag) {
-			fmt.Fprintf(&page, "| `--%s` | `%s` | %s | %s |\n", f.Name, cli.EnvName(f.Name), defaultOf(f), text(f.Usage))
+			fmt.Fprintf(&page, "| `--%s` | `%s` | %s | %s |\n", f.Name, cli.EnvName(f.Name), defaultOf(f), escapeMarkdown(f.Usage))
 		})
 	}
 	return page.String()
@@ -39,8 +39,8 @@ func defaultOf(f *pflag.Flag) string {
 	return "`" + f.DefValue + "`"
 }
 
-// text escapes s for Markdown.
-func text(s string) string {
+// escapeMarkdown escapes s for Markdown.
+func escapeMarkdown(s string) string {
 	var escaped strings.Builder
 	for i, r := range s {
 		endsScheme := r == ':' && strings.HasPrefix(s[i:], "://")

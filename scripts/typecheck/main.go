@@ -35,8 +35,8 @@ func main() {
 	}
 }
 
-// listed is a package as `go list` describes it.
-type listed struct {
+// listedPackage is a package as `go list` describes it.
+type listedPackage struct {
 	// ImportPath has a suffix such as " [a.test]" in the variant of a package that is compiled for the tests of a.
 	ImportPath string
 	// ImportMap leads from the paths in the source to such variants, and to vendored packages.
@@ -66,7 +66,7 @@ func check(ctx context.Context, dir, platform string, args ...string) error {
 	}
 	// Each package is listed after those that it imports.
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
-		var p listed
+		var p listedPackage
 		if err := decoder.Decode(&p); err != nil {
 			return fmt.Errorf("read the list of packages: %w", err)
 		}
@@ -86,7 +86,7 @@ type checker struct {
 }
 
 // add checks a package. Of a dependency it reads only the declarations, and ignores errors, since C's types are unknown.
-func (c *checker) add(p listed) {
+func (c *checker) add(p listedPackage) {
 	var files []*ast.File
 	for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {
 		file, err := parser.ParseFile(c.files, filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)

@@ -24,7 +24,7 @@ import (
 )
 
 // createFundingAccount creates a Secret with a new account, and returns its address.
-func (s *site) createFundingAccount(t *testing.T) common.Address {
+func (s *kubeCluster) createFundingAccount(t *testing.T) common.Address {
 	t.Helper()
 	secret, err := crypto.GenerateKey()
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func (s *site) createFundingAccount(t *testing.T) common.Address {
 }
 
 // startChain starts a development chain that pods can reach.
-func (s *site) startChain(t *testing.T, funded common.Address) *devchain.Chain {
+func (s *kubeCluster) startChain(t *testing.T, funded common.Address) *devchain.Chain {
 	t.Helper()
 	started, err := devchain.Start(s.life.Context(), devchain.Config{
 		Dir: filepath.Join(s.life.TempDir(), "chain"), RPCAddr: s.host + ":0", Funded: funded, Period: 250 * time.Millisecond,
@@ -49,8 +49,8 @@ func (s *site) startChain(t *testing.T, funded common.Address) *devchain.Chain {
 	return started
 }
 
-// startChainWithStakes starts a chain on which somebody else has made a deposit for each of the keys.
-func (s *site) startChainWithStakes(t *testing.T, keys []*validator.SecretKey) *devchain.Chain {
+// startChainWithStakes starts a chain on which another party has made a deposit for each of the keys.
+func (s *kubeCluster) startChainWithStakes(t *testing.T, keys []*validator.SecretKey) *devchain.Chain {
 	t.Helper()
 	payer, err := crypto.GenerateKey()
 	require.NoError(t, err)

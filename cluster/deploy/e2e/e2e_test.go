@@ -21,7 +21,7 @@ import (
 
 // This file proves that the Helm chart works in a real Kubernetes cluster with two nodes, and that
 // no key is in two validator pods at once. It installs the chart, and then kills, evicts,
-// disconnects and scales servers, validators and nodes. [site.agree] compares the allocations with
+// disconnects and scales servers, validators and nodes. [kubeCluster.awaitAgreement] compares the allocations with
 // the keystores in the pods, and checks that no key was ever in two places.
 //
 // The steps build on each other, so the first failure ends the test.
@@ -29,11 +29,11 @@ import (
 // TestWholeLife runs its steps on one cluster. After each step, members, Kubernetes and keystores
 // must agree on the holders of all keys.
 func TestWholeLife(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
-	s := openSite(t)
+	s := openKubeCluster(t)
 	s.clear(t)
 	steps := []struct {
 		name string
-		play func(t *testing.T, s *site)
+		play func(t *testing.T, s *kubeCluster)
 	}{
 		{"install", install},
 		{"validators get deposited keys", firstKeys},
@@ -52,14 +52,14 @@ func TestWholeLife(t *testing.T) { //nolint:paralleltest // there is one Kuberne
 	}
 	for _, step := range steps {
 		if !t.Run(step.name, func(t *testing.T) { step.play(t, s) }) {
-			s.tell(t)
+			s.logState(t)
 			return
 		}
 	}
 }
 
 // clear deletes the objects of an earlier run on the same nodes.
-func (s *site) clear(t *testing.T) {
+func (s *kubeCluster) clear(t *testing.T) {
 	t.Helper()
 	s.run(t, "scripts/node", "up", s.dir)
 	for _, namespace := range []string{validators, system} {
@@ -80,8 +80,8 @@ func (s *site) clear(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(s.dir, "node/volumes/journal")))
 }
 
-// tell logs the cluster's state after a failure.
-func (s *site) tell(t *testing.T) {
+// logState logs the cluster's state after a failure.
+func (s *kubeCluster) logState(t *testing.T) {
 	t.Helper()
 	for _, args := range [][]string{
 		{"get", "nodes,pods,pvc", "-A", "-o", "wide"},
@@ -103,7 +103,7 @@ func (s *site) tell(t *testing.T) {
 	t.Logf("assignments\n%s %v", out, err)
 }
 
-func install(t *testing.T, s *site) {
+func install(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	s.loadBox(t)
 	s.kubectl(t, "create", "namespace", system)
@@ -120,13 +120,13 @@ func install(t *testing.T, s *site) {
 		"-f", values)
 	s.awaitAll(t, system, "keysteward")
 	s.fetchAccess(t)
-	s.whole(t, 3)
+	s.awaitAllMembers(t, 3)
 	s.leader(t, "")
 	s.kubectl(t, "uncordon", "node-2")
 	s.keysteward(t, "init", "--yes", "--mnemonic-out", s.access("words"))
 }
 
-func (s *site) values(t *testing.T, chain *devchain.Chain) string {
+func (s *kubeCluster) values(t *testing.T, chain *devchain.Chain) string {
 	t.Helper()
 	template, err := os.ReadFile("testdata/values.yaml")
 	require.NoError(t, err)
@@ -138,61 +138,61 @@ func (s *site) values(t *testing.T, chain *devchain.Chain) string {
 	).Replace(string(template))
 }
 
-func firstKeys(t *testing.T, s *site) {
+func firstKeys(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	s.kubectl(t, "apply", "-k", "cluster/deploy/e2e/testdata/validators")
 	s.awaitAll(t, validators, validators)
-	s.agree(t)
+	s.awaitAgreement(t)
 }
 
-func leaderKilled(t *testing.T, s *site) {
+func leaderKilled(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	leader := s.leader(t, "")
 	killed := time.Now()
 	s.kill(t, leader, "keysteward")
 	t.Logf("sending the signal took %v", time.Since(killed).Round(time.Millisecond))
 	s.awaitAll(t, system, "keysteward")
 	s.logFailover(t, s.leader(t, ""), killed)
-	s.whole(t, 3)
-	require.Equal(t, before, s.agree(t))
+	s.awaitAllMembers(t, 3)
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
-func leaderDeleted(t *testing.T, s *site) {
+func leaderDeleted(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	leader := s.leader(t, "")
 	s.kubectl(t, "delete", "pod", leader.Name, "-n", system)
 	s.leader(t, string(leader.UID))
 	s.awaitReady(t, system, leader.Name, string(leader.UID))
-	s.whole(t, 3)
-	require.Equal(t, before, s.agree(t))
+	s.awaitAllMembers(t, 3)
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
 // validatorDeleted deletes a pod normally: its successor gets the same keys after it terminated.
-func validatorDeleted(t *testing.T, s *site) {
+func validatorDeleted(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	old := s.pod(t, validators, "validators-0")
 	s.kubectl(t, "delete", "pod", old.Name, "-n", validators)
 	s.awaitReady(t, validators, old.Name, string(old.UID))
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
-func validatorEvicted(t *testing.T, s *site) {
+func validatorEvicted(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	old := s.pod(t, validators, "validators-1")
 	eviction := `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "validators-1"}}`
 	_, err := s.try(t.Context(), eviction, "bin/tools/kubectl", "create", "-f", "-", "--raw",
 		"/api/v1/namespaces/"+validators+"/pods/"+old.Name+"/eviction")
 	require.NoError(t, err)
 	s.awaitReady(t, validators, old.Name, string(old.UID))
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
 // onNode2 moves all validators to node-2 and returns two of them.
-func (s *site) onNode2(t *testing.T) (first, second corev1.Pod) {
+func (s *kubeCluster) onNode2(t *testing.T) (first, second corev1.Pod) {
 	t.Helper()
 	s.kubectl(t, "cordon", "node-1")
 	s.kubectl(t, "wait", "--for=condition=Ready", "node/node-2", "--timeout=60s")
@@ -214,14 +214,14 @@ func (s *site) onNode2(t *testing.T) (first, second corev1.Pod) {
 
 // nodeCutOff disconnects a node whose containers keep running, and force-deletes one of its pods.
 // No other pod may get their keys.
-func nodeCutOff(t *testing.T, s *site) {
+func nodeCutOff(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	forced, waiting := s.onNode2(t)
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	s.kubectl(t, "cordon", "node-2")
 	s.run(t, "scripts/node", "cut", s.dir, "2")
 	s.kubectl(t, "delete", "pod", forced.Name, "-n", validators, "--force", "--grace-period=0")
-	s.awaitResting(t, forced)
+	s.awaitQuarantined(t, forced)
 
 	// The old pod still signs long after its successor was started, so the successor must have no
 	// keys.
@@ -245,17 +245,17 @@ func nodeCutOff(t *testing.T, s *site) {
 	// force-deleted.
 	s.run(t, "scripts/node", "up", s.dir)
 	s.awaitReady(t, validators, waiting.Name, string(waiting.UID))
-	s.awaitResting(t, forced)
+	s.awaitQuarantined(t, forced)
 	s.kubectl(t, "uncordon", "node-2")
 	s.awaitSilent(t, forced)
 	s.keysteward(t, "release", "--namespace", validators, "--pod", forced.Name,
 		"--pod-uid", string(forced.UID), "--confirm-stopped")
 	s.awaitReady(t, validators, forced.Name, string(forced.UID))
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
-// awaitResting waits until the keys of a pod are quarantined as force-deleted.
-func (s *site) awaitResting(t *testing.T, pod corev1.Pod) {
+// awaitQuarantined waits until the keys of a pod are quarantined as force-deleted.
+func (s *kubeCluster) awaitQuarantined(t *testing.T, pod corev1.Pod) {
 	t.Helper()
 	await(t, 20*time.Second, pod.Name+" rests", func(c *assert.CollectT) {
 		assigned, err := s.assignments(t.Context())
@@ -268,7 +268,7 @@ func (s *site) awaitResting(t *testing.T, pod corev1.Pod) {
 }
 
 // awaitSilent waits until a pod's container has stopped signing.
-func (s *site) awaitSilent(t *testing.T, pod corev1.Pod) {
+func (s *kubeCluster) awaitSilent(t *testing.T, pod corev1.Pod) {
 	t.Helper()
 	last := s.lastSign(t, string(pod.UID))
 	since := time.Now()
@@ -283,10 +283,10 @@ func (s *site) awaitSilent(t *testing.T, pod corev1.Pod) {
 
 // nodeOff simulates a power loss. The out-of-service taint of an operator is the proof that frees
 // its keys.
-func nodeOff(t *testing.T, s *site) {
+func nodeOff(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	lost, _ := s.onNode2(t)
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	s.run(t, "scripts/node", "off", s.dir, "2")
 	await(t, time.Minute, "node-2 is not ready, its pods are being deleted",
 		func(c *assert.CollectT) {
@@ -298,59 +298,59 @@ func nodeOff(t *testing.T, s *site) {
 	s.kubectl(t, "taint", "node", "node-2", "node.kubernetes.io/out-of-service=off:NoExecute")
 	s.awaitReady(t, validators, lost.Name, string(lost.UID))
 	s.awaitAll(t, validators, validators)
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 	s.kubectl(t, "taint", "node", "node-2", "node.kubernetes.io/out-of-service:NoExecute-")
 	s.run(t, "scripts/node", "up", s.dir)
 }
 
 // volumeLost deletes the disk of a member, which joins again with a new ID.
-func volumeLost(t *testing.T, s *site) {
+func volumeLost(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
-	ids := s.whole(t, 3)
+	before := s.awaitAgreement(t)
+	ids := s.awaitAllMembers(t, 3)
 	lost := s.leader(t, "") // the leader is the worst case
 	s.kubectl(t, "delete", "pvc", "data-"+lost.Name, "-n", system, "--wait=false")
 	s.kubectl(t, "delete", "pod", lost.Name, "-n", system)
 	s.awaitReady(t, system, lost.Name, string(lost.UID))
-	now := s.whole(t, 3)
+	now := s.awaitAllMembers(t, 3)
 	require.NotEqual(t, ids[lost.Name], now[lost.Name], "the ID of the node that lost its disk")
 	delete(ids, lost.Name)
 	for name, id := range ids {
 		require.Equal(t, id, now[name])
 	}
 	s.leader(t, "")
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
-func scaled(t *testing.T, s *site) {
+func scaled(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	s.kubectl(t, "scale", "statefulset", "keysteward", "-n", system, "--replicas=5")
 	s.awaitAll(t, system, "keysteward")
-	s.whole(t, 5)
-	require.Equal(t, before, s.agree(t))
+	s.awaitAllMembers(t, 5)
+	require.Equal(t, before, s.awaitAgreement(t))
 	s.kubectl(t, "scale", "statefulset", "keysteward", "-n", system, "--replicas=3")
-	s.whole(t, 3)
+	s.awaitAllMembers(t, 3)
 	s.leader(t, "")
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
 // drained drains a node, members included, within the limits of their PodDisruptionBudget.
-func drained(t *testing.T, s *site) {
+func drained(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	s.kubectl(t, "drain", "node-1", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=110s")
 	s.awaitAll(t, system, "keysteward")
 	s.awaitAll(t, validators, validators)
-	s.whole(t, 3)
+	s.awaitAllMembers(t, 3)
 	s.leader(t, "")
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 	s.kubectl(t, "uncordon", "node-1")
 }
 
 // leasesRunOut disconnects a node with leases enabled: the sidecar stops the unreachable validator,
 // and another one gets its keys after the lease has expired.
-func leasesRunOut(t *testing.T, s *site) {
+func leasesRunOut(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	s.kubectl(t, "cordon", "node-2") // no members there
 	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system,
@@ -358,7 +358,7 @@ func leasesRunOut(t *testing.T, s *site) {
 	s.awaitAll(t, system, "keysteward")
 	s.kubectl(t, "uncordon", "node-2")
 	lost, _ := s.onNode2(t)
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	await(t, time.Minute, "its sidecar has found out that there are leases now",
 		func(c *assert.CollectT) {
 			assigned, err := s.assignments(t.Context())
@@ -369,7 +369,7 @@ func leasesRunOut(t *testing.T, s *site) {
 	s.kubectl(t, "cordon", "node-2")
 	s.run(t, "scripts/node", "cut", s.dir, "2")
 	s.kubectl(t, "delete", "pod", lost.Name, "-n", validators, "--force", "--grace-period=0")
-	s.awaitResting(t, lost)
+	s.awaitQuarantined(t, lost)
 	s.awaitReady(t, validators, lost.Name, string(lost.UID))
 	s.signedOnce(t)
 	assigned, err := s.assignments(t.Context())
@@ -378,5 +378,5 @@ func leasesRunOut(t *testing.T, s *site) {
 	s.run(t, "scripts/node", "up", s.dir)
 	s.kubectl(t, "uncordon", "node-2")
 	s.awaitAll(t, validators, validators)
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }

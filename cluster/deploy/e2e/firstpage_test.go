@@ -30,13 +30,13 @@ const firstPageKeys = 16
 //
 //nolint:paralleltest // there is one Kubernetes
 func TestFirstPage(t *testing.T) {
-	s := openSite(t)
+	s := openKubeCluster(t)
 	s.clear(t)
-	r := newReader(t, s)
+	r := newManualReader(t, s)
 	defer r.logFailure(t)
 	b, commands := r.prepareFirstPage(t)
-	r.runs(t, commands[:len(commands)-1]...)
-	require.Equal(t, "600\n600\n", r.runs(t, "stat -c %a kek.txt mnemonic.txt"))
+	r.mustRun(t, commands[:len(commands)-1]...)
+	require.Equal(t, "600\n600\n", r.mustRun(t, "stat -c %a kek.txt mnemonic.txt"))
 	kek, err := os.ReadFile(filepath.Join(r.dir, "kek.txt"))
 	require.NoError(t, err)
 	require.Regexp(t, "^[0-9a-f]{64}\n?$", string(kek))
@@ -45,7 +45,7 @@ func TestFirstPage(t *testing.T) {
 
 	killed := s.labeledLeader(t)
 	s.kill(t, killed, "keysteward")
-	r.runs(t, "keysteward tokens create after-the-kill --role viewer --out token")
+	r.mustRun(t, "keysteward tokens create after-the-kill --role viewer --out token")
 	r.awaitHealthy(t, "keysteward status")
 	await(t, commandTime, "the kubelet reports the restart", func(c *assert.CollectT) {
 		pod := s.pod(t, system, killed.Name)
@@ -58,7 +58,7 @@ func TestFirstPage(t *testing.T) {
 }
 
 // prepareFirstPage gives the reader what the page requires, and returns the page's commands.
-func (r *reader) prepareFirstPage(t *testing.T) (b *beacon, commands []string) {
+func (r *manualReader) prepareFirstPage(t *testing.T) (b *beacon, commands []string) {
 	t.Helper()
 	r.loadBox(t)
 	b = r.startBeacon(t, firstPageKeys)
@@ -73,7 +73,7 @@ func (r *reader) prepareFirstPage(t *testing.T) (b *beacon, commands []string) {
 	return b, commands
 }
 
-func (r *reader) stopValidators(t *testing.T) {
+func (r *manualReader) stopValidators(t *testing.T) {
 	t.Helper()
 	if !t.Failed() {
 		r.kubectl(t, "delete", "deployment", "main", "-n", validators)
@@ -81,7 +81,7 @@ func (r *reader) stopValidators(t *testing.T) {
 	}
 }
 
-func (s *site) labeledLeader(t *testing.T) (leader corev1.Pod) {
+func (s *kubeCluster) labeledLeader(t *testing.T) (leader corev1.Pod) {
 	t.Helper()
 	await(t, commandTime, "one pod has the leader's label", func(c *assert.CollectT) {
 		labeled, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
@@ -92,12 +92,12 @@ func (s *site) labeledLeader(t *testing.T) (leader corev1.Pod) {
 	return leader
 }
 
-func (r *reader) awaitHealthy(t *testing.T, status string) {
+func (r *manualReader) awaitHealthy(t *testing.T, status string) {
 	t.Helper()
 	var out string
 	await(t, time.Minute, "status is healthy", func(c *assert.CollectT) {
 		var err error
-		out, err = r.types(t, status)
+		out, err = r.tryCommand(t, status)
 		require.NoError(c, err, out)
 		require.Contains(c, out, fmt.Sprint(firstPageKeys, " shared by 3 pods"))
 	})
@@ -105,7 +105,7 @@ func (r *reader) awaitHealthy(t *testing.T, status string) {
 }
 
 // editValues writes edited copies of the three files into the reader's folder.
-func (r *reader) editValues(t *testing.T, chain *devchain.Chain, beaconURL string) {
+func (r *manualReader) editValues(t *testing.T, chain *devchain.Chain, beaconURL string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "cluster/deploy/start"), 0o700))
 	simulated, err := os.ReadFile("testdata/shared.yaml")
@@ -128,7 +128,7 @@ extraArgs: [--rest-after-proof=2s, --genesis-time=%d, --genesis-validators-root=
 }
 
 // edit copies a file. It fills in the addresses, and replaces the top-level values that the changes have.
-func (r *reader) edit(t *testing.T, name string, changes ...string) {
+func (r *manualReader) edit(t *testing.T, name string, changes ...string) {
 	t.Helper()
 	path := filepath.Join("cluster/deploy/start", name)
 	shipped, err := os.ReadFile(filepath.Join(r.root, path))

@@ -15,9 +15,9 @@ import (
 )
 
 // followersForward calls a follower with a token that Kubernetes has issued for a pod. The leader must grant exactly that pod's rights.
-func followersForward(t *testing.T, s *site) {
+func followersForward(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	keys := s.agree(t)
+	keys := s.awaitAgreement(t)
 	follower := "keysteward-0"
 	if s.leader(t, "").Name == follower {
 		follower = "keysteward-1"

@@ -23,12 +23,12 @@ import (
 const box = "localhost/box:1"
 
 // program returns the static keysteward of the image.
-func (s *site) program() string {
+func (s *kubeCluster) program() string {
 	return filepath.Join(s.root, "bin/image/keysteward-"+runtime.GOARCH)
 }
 
 // loadBox loads an image with a shell and keysteward, for simulated validators.
-func (s *site) loadBox(t *testing.T) {
+func (s *kubeCluster) loadBox(t *testing.T) {
 	t.Helper()
 	busybox, err := exec.LookPath("busybox")
 	require.NoError(t, err)

@@ -24,7 +24,7 @@ type signer struct {
 }
 
 // signers reads the journals of all containers.
-func (s *site) signers(t *testing.T) []signer {
+func (s *kubeCluster) signers(t *testing.T) []signer {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(s.dir, "node/volumes/journal/*"))
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func (s *site) signers(t *testing.T) []signer {
 }
 
 // signedOnce fails if a key was ever in two containers at a time.
-func (s *site) signedOnce(t *testing.T) {
+func (s *kubeCluster) signedOnce(t *testing.T) {
 	t.Helper()
 	holders := make(map[string][]signer)
 	for _, one := range s.signers(t) {
@@ -70,7 +70,7 @@ func (s *site) signedOnce(t *testing.T) {
 }
 
 // lastSign returns when a pod last signed, in time since boot.
-func (s *site) lastSign(t *testing.T, pod string) time.Duration {
+func (s *kubeCluster) lastSign(t *testing.T, pod string) time.Duration {
 	t.Helper()
 	var last time.Duration
 	for _, one := range s.signers(t) {

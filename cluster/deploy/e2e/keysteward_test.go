@@ -23,10 +23,10 @@ import (
 )
 
 // access returns the path of a credential file of the first admin, for commands on the nodes.
-func (s *site) access(file string) string { return filepath.Join(s.dir, "e2e", file) }
+func (s *kubeCluster) access(file string) string { return filepath.Join(s.dir, "e2e", file) }
 
 // fetchAccess reads the admin's certificate from the Secret of the chart's job.
-func (s *site) fetchAccess(t *testing.T) {
+func (s *kubeCluster) fetchAccess(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(s.access(""), 0o700))
 	s.life.Cleanup(func() { require.NoError(s.life, os.RemoveAll(s.access(""))) })
@@ -37,7 +37,7 @@ func (s *site) fetchAccess(t *testing.T) {
 }
 
 // tryKeysteward runs a keysteward command in a node, where names of Services resolve.
-func (s *site) tryKeysteward(ctx context.Context, args ...string) (string, error) {
+func (s *kubeCluster) tryKeysteward(ctx context.Context, args ...string) (string, error) {
 	command := append([]string{
 		"enter", s.dir, "1", s.program(),
 	}, args...)
@@ -46,7 +46,7 @@ func (s *site) tryKeysteward(ctx context.Context, args ...string) (string, error
 		"--client-cert", s.access("tls.crt"), "--client-key", s.access("tls.key"))...)
 }
 
-func (s *site) keysteward(t *testing.T, args ...string) string {
+func (s *kubeCluster) keysteward(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := s.tryKeysteward(t.Context(), args...)
 	require.NoError(t, err)
@@ -54,7 +54,7 @@ func (s *site) keysteward(t *testing.T, args ...string) string {
 }
 
 // assignments returns the allocations by pod name.
-func (s *site) assignments(ctx context.Context) (map[string]wire.Allocation, error) {
+func (s *kubeCluster) assignments(ctx context.Context) (map[string]wire.Allocation, error) {
 	out, err := s.tryKeysteward(ctx, "assignments", "--output", "json", "--consistency", "linearizable")
 	if err != nil {
 		return nil, err
@@ -70,9 +70,9 @@ func (s *site) assignments(ctx context.Context) (map[string]wire.Allocation, err
 	return byPod, nil
 }
 
-// agree checks that pods, allocations and keystores match, and that no key was ever in two places. It
+// awaitAgreement checks that pods, allocations and keystores match, and that no key was ever in two places. It
 // returns the keys of each pod.
-func (s *site) agree(t *testing.T) map[string][]string {
+func (s *kubeCluster) awaitAgreement(t *testing.T) map[string][]string {
 	t.Helper()
 	keys := make(map[string][]string)
 	pods, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", validators, "-l", "app.kubernetes.io/name=validators")
@@ -105,7 +105,7 @@ func (s *site) agree(t *testing.T) map[string][]string {
 
 // leader waits until one pod other than the previous leader is the leader of the cluster, the only pod with
 // the leader's label, and the only endpoint of the leader's Service.
-func (s *site) leader(t *testing.T, before string) corev1.Pod {
+func (s *kubeCluster) leader(t *testing.T, before string) corev1.Pod {
 	t.Helper()
 	var leader corev1.Pod
 	await(t, 30*time.Second, "the leader has the label and the Service", func(c *assert.CollectT) {
@@ -131,7 +131,7 @@ func (s *site) leader(t *testing.T, before string) corev1.Pod {
 	return leader
 }
 
-func (s *site) cluster(ctx context.Context) (wire.Cluster, error) {
+func (s *kubeCluster) cluster(ctx context.Context) (wire.Cluster, error) {
 	var status wire.Cluster
 	out, err := s.tryKeysteward(ctx, "cluster", "status", "--output", "json")
 	if err != nil {
@@ -140,9 +140,9 @@ func (s *site) cluster(ctx context.Context) (wire.Cluster, error) {
 	return status, json.Unmarshal([]byte(out), &status)
 }
 
-// whole waits until the cluster has want members, all of them voters that have caught up, and returns their IDs by
+// awaitAllMembers waits until the cluster has want members, all of them voters that have caught up, and returns their IDs by
 // pod name.
-func (s *site) whole(t *testing.T, want int) map[string]string {
+func (s *kubeCluster) awaitAllMembers(t *testing.T, want int) map[string]string {
 	t.Helper()
 	ids := make(map[string]string)
 	await(t, time.Minute, fmt.Sprintf("%d members vote and have caught up", want), func(c *assert.CollectT) {

@@ -29,8 +29,8 @@ const (
 	tick        = 200 * time.Millisecond
 )
 
-// site is the Kubernetes cluster of the tests, with the programs to control it.
-type site struct {
+// kubeCluster is the Kubernetes cluster of the tests, with the programs to control it.
+type kubeCluster struct {
 	life *testing.T // the whole test, of which each step is a part
 	root string     // of the repository
 	dir  string     // of the nodes
@@ -39,13 +39,13 @@ type site struct {
 	beacon duties.Chain
 }
 
-func openSite(t *testing.T) *site {
+func openKubeCluster(t *testing.T) *kubeCluster {
 	t.Helper()
 	dir := os.Getenv("KEYSTEWARD_E2E_NODE")
 	require.NotEmpty(t, dir, "no nodes: run `make e2e`")
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	s := &site{life: t, root: root, dir: dir, beacon: duties.Chain{
+	s := &kubeCluster{life: t, root: root, dir: dir, beacon: duties.Chain{
 		GenesisTime: time.Now().Add(-time.Hour).Unix(), GenesisValidatorsRoot: "0x4b535744" + strings.Repeat("0", 56),
 		SecondsPerSlot: 2, SlotsPerEpoch: 4,
 	}}
@@ -56,7 +56,7 @@ func openSite(t *testing.T) *site {
 }
 
 // try runs a program of the repository and returns its output.
-func (s *site) try(ctx context.Context, input, program string, args ...string) (string, error) {
+func (s *kubeCluster) try(ctx context.Context, input, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(s.root, program), args...)
@@ -72,27 +72,27 @@ func (s *site) try(ctx context.Context, input, program string, args ...string) (
 	return out.String(), nil
 }
 
-func (s *site) run(t *testing.T, program string, args ...string) string {
+func (s *kubeCluster) run(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	out, err := s.try(t.Context(), "", program, args...)
 	require.NoError(t, err)
 	return out
 }
 
-func (s *site) kubectl(t *testing.T, args ...string) string {
+func (s *kubeCluster) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.run(t, "bin/tools/kubectl", args...)
 }
 
 // node runs a command in a node.
-func (s *site) node(t *testing.T, node string, command ...string) string {
+func (s *kubeCluster) node(t *testing.T, node string, command ...string) string {
 	t.Helper()
 	number := strings.TrimPrefix(node, "node-")
 	return s.run(t, "scripts/node", append([]string{"enter", s.dir, number}, command...)...)
 }
 
 // read decodes the JSON output of kubectl.
-func read[T any](ctx context.Context, s *site, args ...string) (T, error) {
+func read[T any](ctx context.Context, s *kubeCluster, args ...string) (T, error) {
 	var object T
 	out, err := s.try(ctx, "", "bin/tools/kubectl", append(args, "-o", "json")...)
 	if err != nil {
@@ -105,7 +105,7 @@ func read[T any](ctx context.Context, s *site, args ...string) (T, error) {
 }
 
 // pod returns an existing pod.
-func (s *site) pod(t *testing.T, namespace, name string) corev1.Pod {
+func (s *kubeCluster) pod(t *testing.T, namespace, name string) corev1.Pod {
 	t.Helper()
 	pod, err := read[corev1.Pod](t.Context(), s, "get", "pod", name, "-n", namespace)
 	require.NoError(t, err)
@@ -123,7 +123,7 @@ func await(t *testing.T, limit time.Duration, what string, condition func(c *ass
 }
 
 // awaitReady waits until a pod with this name, but not with the UID before, is ready.
-func (s *site) awaitReady(t *testing.T, namespace, name, before string) corev1.Pod {
+func (s *kubeCluster) awaitReady(t *testing.T, namespace, name, before string) corev1.Pod {
 	t.Helper()
 	var pod corev1.Pod
 	await(t, commandTime, name+" is ready", func(c *assert.CollectT) {
@@ -146,7 +146,7 @@ func ready(pod corev1.Pod) bool {
 }
 
 // awaitAll waits until all pods of a StatefulSet are ready.
-func (s *site) awaitAll(t *testing.T, namespace, set string) {
+func (s *kubeCluster) awaitAll(t *testing.T, namespace, set string) {
 	t.Helper()
 	began := time.Now()
 	s.kubectl(t, "rollout", "status", "statefulset/"+set, "-n", namespace, "--timeout=110s")
@@ -154,7 +154,7 @@ func (s *site) awaitAll(t *testing.T, namespace, set string) {
 }
 
 // kill kills the process of a pod's container (SIGKILL) without using Kubernetes.
-func (s *site) kill(t *testing.T, pod corev1.Pod, container string) {
+func (s *kubeCluster) kill(t *testing.T, pod corev1.Pod, container string) {
 	t.Helper()
 	for _, status := range pod.Status.ContainerStatuses {
 		if status.Name == container {

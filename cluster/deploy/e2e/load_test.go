@@ -20,16 +20,16 @@ const mostSilence = 30 * time.Second
 
 // rollingRestart restarts all members while a pod repeatedly requests its keys. With the client's retries, no
 // request may fail.
-func rollingRestart(t *testing.T, s *site) {
+func rollingRestart(t *testing.T, s *kubeCluster) {
 	t.Helper()
-	before := s.agree(t)
+	before := s.awaitAgreement(t)
 	s.kubectl(t, "delete", "pod", "load", "-n", validators, "--ignore-not-found")
 	s.kubectl(t, "apply", "-f", "cluster/deploy/e2e/testdata/load.yaml")
 	s.awaitReady(t, validators, "load", "")
 
 	s.kubectl(t, "rollout", "restart", "statefulset/keysteward", "-n", system)
 	s.awaitAll(t, system, "keysteward")
-	s.whole(t, 3)
+	s.awaitAllMembers(t, 3)
 	s.leader(t, "")
 
 	await(t, 10*time.Second, "the load goes on", func(c *assert.CollectT) {
@@ -43,11 +43,11 @@ func rollingRestart(t *testing.T, s *site) {
 	t.Logf("%d allocations, none failed; the longest pause between two was %v", count, longest)
 	require.Less(t, longest, mostSilence)
 	s.kubectl(t, "delete", "pod", "load", "-n", validators)
-	require.Equal(t, before, s.agree(t))
+	require.Equal(t, before, s.awaitAgreement(t))
 }
 
 // pauses returns the number of acknowledged allocations, and the longest time between two.
-func (s *site) pauses(t *testing.T) (count int, longest time.Duration) {
+func (s *kubeCluster) pauses(t *testing.T) (count int, longest time.Duration) {
 	t.Helper()
 	var last float64
 	for line := range strings.Lines(s.kubectl(t, "logs", "load", "-n", validators)) {
@@ -73,7 +73,7 @@ func (s *site) pauses(t *testing.T) (count int, longest time.Duration) {
 var failoverLines = regexp.MustCompile(`(?m)^(\S+) .*(?:leader refuses connections|leadership session started)`)
 
 // logFailover logs when the next leader began its election and its session. All nodes have this machine's clock.
-func (s *site) logFailover(t *testing.T, next corev1.Pod, killed time.Time) {
+func (s *kubeCluster) logFailover(t *testing.T, next corev1.Pod, killed time.Time) {
 	t.Helper()
 	for _, m := range failoverLines.FindAllStringSubmatch(s.kubectl(t, "logs", next.Name, "-n", system, "--timestamps"), -1) {
 		if at, err := time.Parse(time.RFC3339Nano, m[1]); err == nil && at.After(killed) {

@@ -16,18 +16,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// reader follows the documentation in a folder of their own, which has the program and the charts.
-type reader struct {
-	*site
+// manualReader follows the documentation in a folder of their own, which has the program and the charts.
+type manualReader struct {
+	*kubeCluster
 
 	dir string
 	// last is the last command with its output.
 	last atomic.Value
 }
 
-func newReader(t *testing.T, s *site) *reader {
+func newManualReader(t *testing.T, s *kubeCluster) *manualReader {
 	t.Helper()
-	r := &reader{site: s, dir: t.TempDir()}
+	r := &manualReader{kubeCluster: s, dir: t.TempDir()}
 	require.NoError(t, os.Symlink(r.program(), filepath.Join(r.dir, "keysteward")))
 	for _, chart := range []string{"cluster/deploy/chart", "cluster/deploy/validators"} {
 		require.NoError(t, os.CopyFS(filepath.Join(r.dir, chart), os.DirFS(filepath.Join(r.root, chart))))
@@ -35,10 +35,10 @@ func newReader(t *testing.T, s *site) *reader {
 	return r
 }
 
-func (r *reader) logFailure(t *testing.T) {
+func (r *manualReader) logFailure(t *testing.T) {
 	t.Helper()
 	if t.Failed() {
-		r.tell(t)
+		r.logState(t)
 		t.Logf("the reader's last command: %s", r.last.Load())
 	}
 }
@@ -52,7 +52,7 @@ func commandsIn(text string) (commands []string) {
 }
 
 // recipe returns the commands between a heading of a page and the next heading.
-func (r *reader) recipe(t *testing.T, page, heading string) []string {
+func (r *manualReader) recipe(t *testing.T, page, heading string) []string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(r.root, "docs", page))
 	require.NoError(t, err)
@@ -63,7 +63,7 @@ func (r *reader) recipe(t *testing.T, page, heading string) []string {
 	return commands
 }
 
-func (r *reader) types(t *testing.T, command string) (string, error) {
+func (r *manualReader) tryCommand(t *testing.T, command string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*commandTime)
 	defer cancel()
@@ -71,7 +71,7 @@ func (r *reader) types(t *testing.T, command string) (string, error) {
 	cmd.WaitDelay = 5 * time.Second
 	cmd.Dir = r.dir
 	cmd.Env = []string{
-		"HOME=" + r.dir, "KUBECONFIG=" + filepath.Join(r.site.dir, "kubeconfig"),
+		"HOME=" + r.dir, "KUBECONFIG=" + filepath.Join(r.kubeCluster.dir, "kubeconfig"),
 		"PATH=" + strings.Join([]string{r.dir, filepath.Join(r.root, "bin/tools"), os.Getenv("PATH")}, ":"),
 	}
 	out, err := cmd.CombinedOutput()
@@ -79,12 +79,12 @@ func (r *reader) types(t *testing.T, command string) (string, error) {
 	return string(out), err
 }
 
-// runs requires that each command succeeds, and returns the output of all.
-func (r *reader) runs(t *testing.T, commands ...string) string {
+// mustRun requires that each command succeeds, and returns the output of all.
+func (r *manualReader) mustRun(t *testing.T, commands ...string) string {
 	t.Helper()
 	var all strings.Builder
 	for _, command := range commands {
-		out, err := r.types(t, command)
+		out, err := r.tryCommand(t, command)
 		require.NoError(t, err, "%s\n%s", command, out)
 		t.Logf("$ %s\n%s", command, out)
 		all.WriteString(out)

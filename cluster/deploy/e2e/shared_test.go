@@ -26,11 +26,11 @@ const poolKeys = 3
 
 // TestSharedPool installs the validators' chart. Whatever happens to its pods, every key must attest in every epoch.
 func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
-	s := openSite(t)
+	s := openKubeCluster(t)
 	s.clear(t)
 	defer func() {
 		if t.Failed() {
-			s.tell(t)
+			s.logState(t)
 			t.Log(s.kubectl(t, "logs", "-n", validators, "-l", "app.kubernetes.io/instance=shared", "--all-containers", "--prefix"))
 		}
 	}()
@@ -91,7 +91,7 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 }
 
 // sharePool sets the copies of the pool, whose keys the cluster pays for.
-func (s *site) sharePool(t *testing.T, copies int) {
+func (s *kubeCluster) sharePool(t *testing.T, copies int) {
 	t.Helper()
 	spec := fmt.Sprintf(`{"namespaces":[%q],"payer":"cluster","withdrawalAddress":"0x000000000000000000000000000000000000dEaD",`+
 		`"keystores":false,"shared":{"copies":%d,"keys":%d}}`, validators, copies, poolKeys)
@@ -102,7 +102,7 @@ func (s *site) sharePool(t *testing.T, copies int) {
 }
 
 // awaitPods waits until the former pods of the Deployment are deleted, and returns the names of the others.
-func (s *site) awaitPods(t *testing.T, what string, count int) (names []string) {
+func (s *kubeCluster) awaitPods(t *testing.T, what string, count int) (names []string) {
 	t.Helper()
 	await(t, time.Minute, what, func(c *assert.CollectT) {
 		out, err := s.try(t.Context(), "", "bin/tools/kubectl", "get", "pods", "-n", validators, "-o", "jsonpath={.items[*].metadata.name}")
@@ -127,7 +127,7 @@ type beacon struct {
 	firstSlot map[string]int64          // of each pod's attestations
 }
 
-func (s *site) startBeacon(t *testing.T, keys int) *beacon {
+func (s *kubeCluster) startBeacon(t *testing.T, keys int) *beacon {
 	t.Helper()
 	b := &beacon{Chain: s.beacon, keys: keys, signed: map[int64]map[string]bool{}, firstSlot: map[string]int64{}}
 	mux := http.NewServeMux()

@@ -10,14 +10,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// description is the metadata of an image.
-type description struct {
+// metadata is the metadata of an image.
+type metadata struct {
 	arch, version, revision string
 	created                 time.Time
 }
 
 // labels returns the image's labels, which use the predefined annotation keys of the OCI image specification.
-func (d description) labels() map[string]string {
+func (d metadata) labels() map[string]string {
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "keysteward",
 		"org.opencontainers.image.description": "Replicated manager of Ethereum validator keys and client certificates",
@@ -32,7 +32,7 @@ func (d description) labels() map[string]string {
 }
 
 // assemble returns an OCI image with one layer and no base image.
-func assemble(c content, d description) (v1.Image, error) {
+func assemble(c content, d metadata) (v1.Image, error) {
 	layer, err := c.layer()
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func assemble(c content, d description) (v1.Image, error) {
 	file.Architecture = d.arch
 	file.Created = v1.Time{Time: d.created}
 	file.Config = v1.Config{
-		User:       fmt.Sprintf("%d:%d", user, user),
+		User:       fmt.Sprintf("%d:%d", userID, userID),
 		Entrypoint: []string{"/keysteward"},
 		Env:        []string{"PATH=/"},
 		WorkingDir: "/",

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// user is the user ID and the group ID under which the process runs. This user owns only the data folder.
-const user = 65532
+// userID is the user ID and the group ID under which the process runs. This user owns only the data folder.
+const userID = 65532
 
 // content is what an image contains.
 type content struct {
@@ -58,7 +58,7 @@ func (c content) entries() ([]entry, error) {
 		entry{name: "tmp/", mode: 0o1777},
 		entry{name: "var/", mode: 0o755},
 		entry{name: "var/lib/", mode: 0o755},
-		entry{name: "var/lib/keysteward/", mode: 0o700, owner: user},
+		entry{name: "var/lib/keysteward/", mode: 0o700, owner: userID},
 	)
 	if c.files == nil {
 		return list, nil

@@ -116,7 +116,7 @@ func (o *options) image(arch, path string) (v1.Image, error) {
 		files = os.DirFS(o.files)
 	}
 	created := time.Unix(o.created, 0).UTC()
-	return assemble(content{binary: binary, roots: roots, files: files, created: created}, description{
+	return assemble(content{binary: binary, roots: roots, files: files, created: created}, metadata{
 		arch: arch, version: o.version, revision: o.revision, created: created,
 	})
 }

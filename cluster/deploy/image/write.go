@@ -56,7 +56,7 @@ func writeDocker(path string, img v1.Image, tags []name.Tag) (string, error) {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	sum := sha256.Sum256(archive.Bytes())
-	return hex.EncodeToString(sum[:]), replace(path, archive.Bytes())
+	return hex.EncodeToString(sum[:]), replaceFile(path, archive.Bytes())
 }
 
 // dockerFiles returns the files of a Docker archive. go-containerregistry can write such an archive too, but it puts the
@@ -107,8 +107,8 @@ func compressed(layer v1.Layer) ([]byte, error) {
 	return data, nil
 }
 
-// replace replaces the file atomically.
-func replace(path string, data []byte) error {
+// replaceFile replaces the file atomically.
+func replaceFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // images hold no secrets
 		return fmt.Errorf("write %s: %w", path, err)
 	}

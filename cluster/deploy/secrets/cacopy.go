@@ -34,7 +34,7 @@ func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMap
 	if err != nil {
 		return fmt.Errorf("get ConfigMap %s: %w", c.ConfigMap, err)
 	}
-	s := &store{secrets: secrets, output: output}
+	s := &secretStore{secrets: secrets, output: output}
 	secret, err := s.get(ctx, c.Secret)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func Ensure(ctx context.Context, secrets Client, p Plan, now time.Time, output i
 	if err != nil {
 		return err
 	}
-	s := &store{secrets: secrets, output: output}
+	s := &secretStore{secrets: secrets, output: output}
 	if err := s.requireGiven(ctx, p.Given); err != nil {
 		return err
 	}

@@ -26,8 +26,8 @@ const (
 
 // ensureKEK creates the key-encryption key if there has never been one, and then records its ID in the Secret
 // PREFIX-init. If it is interrupted between the two steps, the next run adds the record.
-func (s *store) ensureKEK(ctx context.Context, p Plan) error {
-	record, err := s.get(ctx, p.record())
+func (s *secretStore) ensureKEK(ctx context.Context, p Plan) error {
+	record, err := s.get(ctx, p.initSecretName())
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (s *store) ensureKEK(ctx context.Context, p Plan) error {
 	case record != nil && len(record.Data[kekIDKey]) > 0:
 		return fmt.Errorf("%w: Secret %s contained key %s, and another key cannot decrypt the cluster's data. "+
 			"Restore the Secret from your copy. "+
-			"Only if the cluster has no data yet, delete Secret %s to create a new key", ErrKEKLost, p.KEK, record.Data[kekIDKey], p.record())
+			"Only if the cluster has no data yet, delete Secret %s to create a new key", ErrKEKLost, p.KEK, record.Data[kekIDKey], p.initSecretName())
 	default:
 		secret, err = s.createKEK(ctx, p.KEK)
 		if err != nil {
@@ -53,7 +53,7 @@ func (s *store) ensureKEK(ctx context.Context, p Plan) error {
 		return fmt.Errorf("read Secret %s, field %s: %w", p.KEK, kekKey, err)
 	case record == nil:
 		_, err = s.create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: p.record()},
+			ObjectMeta: metav1.ObjectMeta{Name: p.initSecretName()},
 			Data:       map[string][]byte{kekIDKey: []byte(id)},
 		}, "records that "+p.KEK+" contains key "+id)
 		return err
@@ -64,7 +64,7 @@ func (s *store) ensureKEK(ctx context.Context, p Plan) error {
 	return nil
 }
 
-func (s *store) createKEK(ctx context.Context, name string) (*corev1.Secret, error) {
+func (s *secretStore) createKEK(ctx context.Context, name string) (*corev1.Secret, error) {
 	key := make([]byte, seal.KeySize)
 	defer clear(key)
 	if _, err := rand.Read(key); err != nil {

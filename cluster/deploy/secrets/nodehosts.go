@@ -24,7 +24,7 @@ func AddNodeHosts(ctx context.Context, secrets Patcher, p Plan, now time.Time, o
 	if err != nil {
 		return err
 	}
-	r := renewal{store: &store{secrets: secrets, output: output}, patcher: secrets, now: now}
+	r := renewer{secretStore: &secretStore{secrets: secrets, output: output}, patcher: secrets, now: now}
 	var errs []error
 	for _, c := range list {
 		if c.request.Server && !slices.Contains(p.Given, c.secret) {
@@ -34,7 +34,7 @@ func AddNodeHosts(ctx context.Context, secrets Patcher, p Plan, now time.Time, o
 	return errors.Join(errs...)
 }
 
-func (r renewal) addHosts(ctx context.Context, c certificate, hosts []string) error {
+func (r renewer) addHosts(ctx context.Context, c certificate, hosts []string) error {
 	secret, err := r.get(ctx, c.secret)
 	if err != nil || secret == nil {
 		return err

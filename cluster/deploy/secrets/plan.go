@@ -56,7 +56,7 @@ func (p Plan) IsEmpty() bool {
 }
 
 func (p Plan) checkNames() error {
-	for _, name := range []string{p.record(), p.KEK, p.APITLS, p.RaftTLS} {
+	for _, name := range []string{p.initSecretName(), p.KEK, p.APITLS, p.RaftTLS} {
 		if problems := validation.IsDNS1123Subdomain(name); name != "" && len(problems) > 0 {
 			return fmt.Errorf("%w: invalid Secret name %q: %s", ErrPlan, name, problems[0])
 		}
@@ -75,12 +75,13 @@ func (p Plan) checkNames() error {
 	return nil
 }
 
-func (p Plan) record() string { return p.Prefix + "-init" }
+func (p Plan) initSecretName() string { return p.Prefix + "-init" }
 
 func (p Plan) admin() (pki.Caller, error) {
 	return pki.ParseCaller(p.Admin + "=admin")
 }
 
+// certificate describes one certificate of a [Plan].
 type certificate struct {
 	// secret is the name of the Secret with the certificate.
 	secret string

@@ -37,7 +37,7 @@ func Renew(ctx context.Context, secrets Patcher, p Plan, now time.Time, output i
 	if err != nil {
 		return err
 	}
-	r := renewal{store: &store{secrets: secrets, output: output}, patcher: secrets, now: now}
+	r := renewer{secretStore: &secretStore{secrets: secrets, output: output}, patcher: secrets, now: now}
 	var errs []error
 	for _, c := range list {
 		if !slices.Contains(p.Given, c.secret) {
@@ -47,14 +47,15 @@ func Renew(ctx context.Context, secrets Patcher, p Plan, now time.Time, output i
 	return errors.Join(errs...)
 }
 
-type renewal struct {
-	*store
+// renewer replaces certificates in existing Secrets.
+type renewer struct {
+	*secretStore
 
 	patcher Patcher
 	now     time.Time
 }
 
-func (r renewal) renew(ctx context.Context, c certificate) error {
+func (r renewer) renew(ctx context.Context, c certificate) error {
 	secret, err := r.get(ctx, c.secret)
 	switch {
 	case err != nil:
@@ -78,12 +79,12 @@ func (r renewal) renew(ctx context.Context, c certificate) error {
 	due := renewalTime(old)
 	early := r.now.Before(due)
 	if early && len(missingHosts(old, c.request)) == 0 {
-		r.print("kept %s: valid until %s, due for renewal at %s", c.secret, stamp(old.NotAfter), stamp(due))
+		r.print("kept %s: valid until %s, due for renewal at %s", c.secret, formatTime(old.NotAfter), formatTime(due))
 		return nil
 	}
 	if end := authority.Certificate.NotAfter; !early && !end.After(old.NotAfter) {
 		return fmt.Errorf("%w: Secret %s cannot be renewed, because the CA in %s is valid only until %s: replace the CA",
-			ErrCertificate, c.secret, c.caSecret, stamp(end))
+			ErrCertificate, c.secret, c.caSecret, formatTime(end))
 	}
 	pair, err := authority.Issue(withHostsOf(old, c.request), r.now)
 	if err != nil {
@@ -105,7 +106,7 @@ func renewalTime(c *x509.Certificate) time.Time {
 }
 
 // issuerOf returns the CA that has signed a certificate. The nodes and their callers would not trust any other.
-func (r renewal) issuerOf(ctx context.Context, leaf *x509.Certificate, c certificate) (*pki.Authority, error) {
+func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certificate) (*pki.Authority, error) {
 	secret, err := r.get(ctx, c.caSecret)
 	if err != nil {
 		return nil, err
@@ -137,7 +138,7 @@ func withHostsOf(old *x509.Certificate, r pki.Request) pki.Request {
 
 // replace writes certificate and key in one request, which fails if the Secret has changed since it was read. The field ca.crt
 // stays, because an operator may have added CAs to it.
-func (r renewal) replace(ctx context.Context, old *corev1.Secret, pair pki.Pair) error {
+func (r renewer) replace(ctx context.Context, old *corev1.Secret, pair pki.Pair) error {
 	patch, err := json.Marshal(corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{ResourceVersion: old.ResourceVersion},
 		Data:       map[string][]byte{corev1.TLSCertKey: pair.Certificate, corev1.TLSPrivateKeyKey: pair.Key},

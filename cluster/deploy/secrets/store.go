@@ -12,7 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-type store struct {
+// secretStore reads and creates the Secrets of one namespace, and prints a line about each step.
+type secretStore struct {
 	secrets Client
 	output  io.Writer
 }
@@ -27,7 +28,7 @@ var ErrMissing = errors.New("missing Secret")
 
 // requireGiven fails if one of the Secrets that the operator provides is missing. It runs before anything is created,
 // because a missing Secret may mean that its name was mistyped.
-func (s *store) requireGiven(ctx context.Context, names []string) error {
+func (s *secretStore) requireGiven(ctx context.Context, names []string) error {
 	var errs []error
 	for _, name := range names {
 		secret, err := s.get(ctx, name)
@@ -40,7 +41,7 @@ func (s *store) requireGiven(ctx context.Context, names []string) error {
 }
 
 // get returns nil if the Secret does not exist.
-func (s *store) get(ctx context.Context, name string) (*corev1.Secret, error) {
+func (s *secretStore) get(ctx context.Context, name string) (*corev1.Secret, error) {
 	secret, err := s.secrets.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -52,7 +53,7 @@ func (s *store) get(ctx context.Context, name string) (*corev1.Secret, error) {
 }
 
 // create creates a Secret. If a concurrent run has created it first, create returns that Secret instead.
-func (s *store) create(ctx context.Context, secret *corev1.Secret, what string) (*corev1.Secret, error) {
+func (s *secretStore) create(ctx context.Context, secret *corev1.Secret, what string) (*corev1.Secret, error) {
 	secret.Labels = ownLabels()
 	created, err := s.secrets.Create(ctx, secret, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
@@ -70,4 +71,4 @@ func (s *store) create(ctx context.Context, secret *corev1.Secret, what string) 
 	return created, nil
 }
 
-func (s *store) print(format string, args ...any) { fmt.Fprintf(s.output, format+"\n", args...) }
+func (s *secretStore) print(format string, args ...any) { fmt.Fprintf(s.output, format+"\n", args...) }

@@ -23,13 +23,13 @@ const caField = "ca.crt"
 
 // ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is created only when a
 // certificate must be issued, because operators may use their own CA.
-func (s *store) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
+func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
 	secret, err := s.get(ctx, c.secret)
 	if err != nil {
 		return err
 	}
 	if secret != nil {
-		return s.check(secret, c.request, now)
+		return s.checkCertificate(secret, c.request, now)
 	}
 	authority, err := s.ensureAuthority(ctx, c.caSecret, c.caName, now)
 	if err != nil {
@@ -40,12 +40,12 @@ func (s *store) ensureCertificate(ctx context.Context, c certificate, now time.T
 		return fmt.Errorf("certificate for Secret %s: %w", c.secret, err)
 	}
 	defer clear(pair.Key)
-	_, err = s.create(ctx, tlsSecret(c.secret, pair, authority.PEM()), "certificate for "+subject(c.request))
+	_, err = s.create(ctx, tlsSecret(c.secret, pair, authority.PEM()), "certificate for "+describeSubject(c.request))
 	return err
 }
 
 // ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own, which no node can read.
-func (s *store) ensureAuthority(ctx context.Context, name, commonName string, now time.Time) (*pki.Authority, error) {
+func (s *secretStore) ensureAuthority(ctx context.Context, name, commonName string, now time.Time) (*pki.Authority, error) {
 	secret, err := s.get(ctx, name)
 	if err != nil {
 		return nil, err
@@ -82,21 +82,21 @@ func tlsSecret(name string, pair pki.Pair, authority []byte) *corev1.Secret {
 	}
 }
 
-func subject(r pki.Request) string {
+func describeSubject(r pki.Request) string {
 	if len(r.Hosts) == 0 {
 		return r.Name
 	}
 	return strings.Join(r.Hosts, ", ")
 }
 
-// check prints a warning if a certificate expires soon or lacks a host name. It returns an error only if the nodes could not
+// checkCertificate prints a warning if a certificate expires soon or lacks a host name. It returns an error only if the nodes could not
 // start with the Secret.
-func (s *store) check(secret *corev1.Secret, r pki.Request, now time.Time) error {
+func (s *secretStore) checkCertificate(secret *corev1.Secret, r pki.Request, now time.Time) error {
 	leaf, err := leafOf(secret)
 	if err != nil {
 		return err
 	}
-	s.print("kept %s: valid until %s", secret.Name, stamp(leaf.NotAfter))
+	s.print("kept %s: valid until %s", secret.Name, formatTime(leaf.NotAfter))
 	if now.After(renewalTime(leaf)) {
 		s.print("NOTE: %s expires soon or has expired: see Certificates in docs/start/kubernetes.md", secret.Name)
 	}
@@ -127,4 +127,4 @@ func leafOf(secret *corev1.Secret) (*x509.Certificate, error) {
 	return leaf, nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

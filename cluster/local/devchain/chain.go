@@ -24,7 +24,7 @@ type Chain struct {
 	backend *eth.Ethereum
 	beacon  *catalyst.SimulatedBeacon
 	server  *rpcServer
-	durable gate
+	durable durabilityGate
 	log     *slog.Logger
 
 	// stop is closed by Close.
@@ -39,17 +39,17 @@ type Chain struct {
 // Start creates or continues a chain and serves it. The context only limits the start. Errors wrap ErrForeignDir,
 // ErrDirInUse, ErrListen or errors of the disk.
 func Start(ctx context.Context, config Config) (*Chain, error) {
-	config, err := config.complete()
+	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	first := genesis(config)
+	genesisBlock := genesis(config)
 	// Listen before the folder is opened, so that the folder stays unchanged if the port is in use.
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", config.RPCAddr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrListen, err)
 	}
-	chain, err := open(ctx, config, first, listener)
+	chain, err := open(ctx, config, genesisBlock, listener)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
@@ -57,14 +57,14 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 }
 
 // open opens the chain's data folder and serves the chain on listener. If open fails, the caller must close listener.
-func open(ctx context.Context, config Config, first *core.Genesis, listener net.Listener) (*Chain, error) {
-	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: first.ToBlock().Hash(), Amsterdam: true}
+func open(ctx context.Context, config Config, genesisBlock *core.Genesis, listener net.Listener) (*Chain, error) {
+	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: genesisBlock.ToBlock().Hash(), Amsterdam: true}
 	found, err := claimFolder(config.Dir, ours)
 	if err != nil {
 		return nil, err
 	}
 	if found.Amsterdam {
-		first.Config.AmsterdamTime = new(first.Timestamp + 1) // The fork begins with block 1, so the genesis block stays the same.
+		genesisBlock.Config.AmsterdamTime = new(genesisBlock.Timestamp + 1) // The fork begins with block 1, so the genesis block stays the same.
 	}
 	c := &Chain{
 		config: config,
@@ -74,7 +74,7 @@ func open(ctx context.Context, config Config, first *core.Genesis, listener net.
 		done:   make(chan struct{}),
 	}
 	c.closeOnce = sync.OnceValue(func() error { return c.shutDown(context.WithoutCancel(ctx)) })
-	apis, err := c.openEthereum(first)
+	apis, err := c.openEthereum(genesisBlock)
 	if err != nil {
 		return nil, err
 	}

@@ -96,10 +96,10 @@ func TestPeriod(t *testing.T) {
 	began := time.Now()
 	d := newDepositor(t, start(t, devchain.Config{Dir: t.TempDir(), Funded: address(key), Period: period}).RPC(), key)
 
-	first := d.head()
+	genesisBlock := d.head()
 	const blocks = 70 // includes the second finalized block
 	require.Eventually(t, func() bool {
-		return d.head().Number.Uint64() >= first.Number.Uint64()+blocks
+		return d.head().Number.Uint64() >= genesisBlock.Number.Uint64()+blocks
 	}, patience, time.Millisecond, "empty blocks are sealed as well")
 	require.GreaterOrEqual(t, time.Since(began), (blocks-1)*period, "not quicker than the period")
 

@@ -61,8 +61,8 @@ var publicChains = map[uint64]string{
 	1: "mainnet", 5: "goerli", 100: "gnosis", 10200: "chiado", 17000: "holesky", 560048: "hoodi", 11155111: "sepolia",
 }
 
-// complete sets defaults and checks the result.
-func (c Config) complete() (Config, error) {
+// withDefaults sets defaults and checks the result.
+func (c Config) withDefaults() (Config, error) {
 	if c.Period == 0 {
 		c.Period = DefaultPeriod
 	}
@@ -70,7 +70,7 @@ func (c Config) complete() (Config, error) {
 		c.ChainID = DefaultChainID
 	}
 	if c.FundedETH == 0 {
-		c.FundedETH = plentyETH
+		c.FundedETH = defaultBalanceETH
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -84,8 +84,8 @@ func (c Config) complete() (Config, error) {
 	if c.Funded == (common.Address{}) {
 		return c, errors.New("development chain: no account to fund")
 	}
-	if c.FundedETH > plentyETH {
-		return c, fmt.Errorf("development chain: %d ETH, expected at most %d", c.FundedETH, uint64(plentyETH))
+	if c.FundedETH > defaultBalanceETH {
+		return c, fmt.Errorf("development chain: %d ETH, expected at most %d", c.FundedETH, uint64(defaultBalanceETH))
 	}
 	if name, public := publicChains[c.ChainID]; public {
 		return c, fmt.Errorf("development chain: chain ID %d belongs to the public network %s", c.ChainID, name)

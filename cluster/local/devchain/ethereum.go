@@ -18,7 +18,7 @@ import (
 )
 
 // openEthereum starts go-ethereum, sets stack, backend and beacon, and returns the RPC modules.
-func (c *Chain) openEthereum(first *core.Genesis) ([]rpc.API, error) {
+func (c *Chain) openEthereum(genesisBlock *core.Genesis) ([]rpc.API, error) {
 	stack, err := node.New(nodeConfig(c.config.Dir, captureGethLog(c.config.Logger)))
 	if errors.Is(err, node.ErrDatadirUsed) {
 		return nil, fmt.Errorf("%w: %s", ErrDirInUse, c.config.Dir)
@@ -26,7 +26,7 @@ func (c *Chain) openEthereum(first *core.Genesis) ([]rpc.API, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the development chain's folder: %w", err)
 	}
-	backend, err := eth.New(stack, ethereumConfig(first))
+	backend, err := eth.New(stack, ethereumConfig(genesisBlock))
 	if err != nil {
 		err = fmt.Errorf("open the development chain: %w", err)
 		if _, mismatch := errors.AsType[*core.GenesisMismatchError](err); mismatch {
@@ -59,9 +59,9 @@ func nodeConfig(dir string, logger log.Logger) *node.Config {
 }
 
 // ethereumConfig returns a configuration without pruning and write buffers. The package comment explains why.
-func ethereumConfig(first *core.Genesis) *ethconfig.Config {
+func ethereumConfig(genesisBlock *core.Genesis) *ethconfig.Config {
 	config := ethconfig.Defaults
-	config.Genesis = first
+	config.Genesis = genesisBlock
 	config.SyncMode = ethconfig.FullSync
 
 	config.StateScheme = rawdb.HashScheme

@@ -21,7 +21,7 @@ func ask(t *testing.T, handler http.Handler) *httptest.ResponseRecorder {
 
 func TestGatePassesResponses(t *testing.T) {
 	t.Parallel()
-	answer := ask(t, new(gate).hold(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	answer := ask(t, new(durabilityGate).delayResponses(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/tea")
 		w.WriteHeader(http.StatusTeapot)
 		_, _ = w.Write([]byte("one "))
@@ -36,10 +36,10 @@ func TestGatePassesResponses(t *testing.T) {
 // responses are delayed.
 func TestGateDelaysResponses(t *testing.T) {
 	t.Parallel()
-	var durable gate
+	var durable durabilityGate
 	computed := make(chan struct{})
 	answered := make(chan struct{})
-	handler := durable.hold(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { close(computed) }))
+	handler := durable.delayResponses(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { close(computed) }))
 	err := durable.seal(func() error {
 		go func() {
 			defer close(answered)
@@ -59,10 +59,10 @@ func TestGateDelaysResponses(t *testing.T) {
 
 func TestGateReturnsErrorsAfterFailure(t *testing.T) {
 	t.Parallel()
-	var durable gate
+	var durable durabilityGate
 	disk := errors.New("disk")
 	require.ErrorIs(t, durable.seal(func() error { return disk }), disk)
-	answer := ask(t, durable.hold(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	answer := ask(t, durable.delayResponses(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("a block that nobody can vouch for"))
 	})))
 	require.Equal(t, http.StatusInternalServerError, answer.Code)

@@ -12,8 +12,8 @@ import (
 // gasLimit is the gas limit of a block. It suffices for more than 200 deposits.
 const gasLimit = 60_000_000
 
-// plentyETH is the default balance in the genesis block.
-const plentyETH = 1_000_000_000
+// defaultBalanceETH is the default balance in the genesis block.
+const defaultBalanceETH = 1_000_000_000
 
 // depositContract returns the address that the deposit contract has on mainnet and Hoodi.
 func depositContract() common.Address {
@@ -35,7 +35,7 @@ func genesis(c Config) *core.Genesis {
 	alloc[depositContract()] = core.DefaultHoodiGenesisBlock().Alloc[depositContract()]
 	alloc[c.Funded] = types.Account{Balance: wei(c.FundedETH)}
 	if c.Faucet != (common.Address{}) {
-		alloc[c.Faucet] = types.Account{Balance: wei(plentyETH)}
+		alloc[c.Faucet] = types.Account{Balance: wei(defaultBalanceETH)}
 	}
 
 	return &core.Genesis{

@@ -13,7 +13,7 @@ import (
 )
 
 func first(chainID uint64, funded byte) *core.Genesis {
-	return genesis(Config{ChainID: chainID, Funded: common.Address{funded}, FundedETH: plentyETH})
+	return genesis(Config{ChainID: chainID, Funded: common.Address{funded}, FundedETH: defaultBalanceETH})
 }
 
 func TestGenesisHoldsTheDepositContract(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 // GethGenesis returns the genesis block as JSON for `geth init`. It enables forks only up to Prague, because geth requires
 // more settings for later ones. Deposits work the same without the later forks.
 func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Address) ([]byte, error) {
-	first := genesis(Config{ChainID: chainID, Funded: funded, FundedETH: plentyETH})
+	genesisBlock := genesis(Config{ChainID: chainID, Funded: funded, FundedETH: defaultBalanceETH})
 	for _, account := range alsoFunded {
-		first.Alloc[account] = first.Alloc[funded]
+		genesisBlock.Alloc[account] = genesisBlock.Alloc[funded]
 	}
-	config := *first.Config
+	config := *genesisBlock.Config
 	config.OsakaTime = nil
 	config.BPO1Time = nil
 	config.BPO2Time = nil
@@ -24,8 +24,8 @@ func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Add
 	config.AmsterdamTime = nil
 	config.BogotaTime = nil
 	config.PBTTime = nil
-	first.Config = &config
-	raw, err := json.MarshalIndent(first, "", "  ")
+	genesisBlock.Config = &config
+	raw, err := json.MarshalIndent(genesisBlock, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("genesis of the development chain: %w", err)
 	}

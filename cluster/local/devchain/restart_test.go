@@ -48,8 +48,8 @@ func host(job string) error {
 	return chain.Close()
 }
 
-// seen is the state of a chain that is visible over RPC.
-type seen struct {
+// chainState is the state of a chain that is visible over RPC.
+type chainState struct {
 	head    *types.Header
 	count   uint64
 	root    common.Hash
@@ -58,19 +58,19 @@ type seen struct {
 	genesis common.Hash
 }
 
-func look(t *testing.T, d *depositor) seen {
+func readChainState(t *testing.T, d *depositor) chainState {
 	t.Helper()
-	first, err := d.client.BlockByNumber(t.Context(), common.Big0)
+	genesisBlock, err := d.client.BlockByNumber(t.Context(), common.Big0)
 	require.NoError(t, err)
 	nonce, err := d.client.NonceAt(t.Context(), address(d.key), nil)
 	require.NoError(t, err)
-	return seen{count: d.count(), root: d.root(), nonce: nonce, events: d.events(), genesis: first.Hash(), head: d.head()}
+	return chainState{count: d.count(), root: d.root(), nonce: nonce, events: d.events(), genesis: genesisBlock.Hash(), head: d.head()}
 }
 
-// requireGoesOn checks that the chain has not lost anything.
-func requireGoesOn(t *testing.T, before seen, d *depositor) {
+// requireContinues checks that the chain has not lost anything.
+func requireContinues(t *testing.T, before chainState, d *depositor) {
 	t.Helper()
-	after := look(t, d)
+	after := readChainState(t, d)
 	require.GreaterOrEqual(t, after.head.Number.Uint64(), before.head.Number.Uint64())
 	same, err := d.client.HeaderByNumber(t.Context(), before.head.Number)
 	require.NoError(t, err)
@@ -84,16 +84,16 @@ func TestRestart(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	dir := filepath.Join(t.TempDir(), "made", "by", "start")
-	var before seen
+	var before chainState
 	for round := range byte(3) {
 		chain := start(t, devchain.Config{Dir: dir, Funded: address(key)})
 		d := newDepositor(t, chain.RPC(), key)
 		if round > 0 {
-			requireGoesOn(t, before, d)
+			requireContinues(t, before, d)
 		}
 		hash := d.send(round)
 		d.mined(hash)
-		before = look(t, d)
+		before = readChainState(t, d)
 		require.Equal(t, uint64(round)+1, before.count)
 		require.NoError(t, chain.Close())
 		require.NoError(t, chain.Close(), "a second time")
@@ -107,7 +107,7 @@ func TestChainOfAnEarlierReleaseStaysOnOsaka(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	config := devchain.Config{Dir: t.TempDir(), Funded: address(key)}
-	genesis := look(t, newDepositor(t, start(t, config).RPC(), key)).genesis
+	genesis := readChainState(t, newDepositor(t, start(t, config).RPC(), key)).genesis
 	config.Dir = t.TempDir()
 	marker := fmt.Sprintf(`{"chainId":%d,"fundedAddress":"%s","genesisHash":"%s"}`, devchain.DefaultChainID, config.Funded, genesis)
 	require.NoError(t, os.WriteFile(filepath.Join(config.Dir, "devchain.json"), []byte(marker), 0o600))
@@ -124,23 +124,23 @@ func TestKill(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	dir := t.TempDir()
-	var before seen
+	var before chainState
 	for round := range byte(4) {
 		process, url := spawn(t, dir, key)
 		d := newDepositor(t, url, key)
 		if round > 0 {
-			requireGoesOn(t, before, d)
+			requireContinues(t, before, d)
 		}
 		for n := range byte(3) {
 			d.mined(d.send(3*round + n))
 		}
-		before = look(t, d)
+		before = readChainState(t, d)
 		require.NoError(t, process.Kill()) // immediately after the last response
 		_, err := process.Wait()
 		require.NoError(t, err)
 		require.Equal(t, 3*uint64(round)+3, before.count)
 	}
-	requireGoesOn(t, before, newDepositor(t, start(t, devchain.Config{Dir: dir, Funded: address(key)}).RPC(), key))
+	requireContinues(t, before, newDepositor(t, start(t, devchain.Config{Dir: dir, Funded: address(key)}).RPC(), key))
 }
 
 // spawn runs a chain in another process and returns its URL.

@@ -16,8 +16,8 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 )
 
-// drainTime is how long Close waits for open requests.
-const drainTime = 5 * time.Second
+// drainTimeout is how long Close waits for open requests.
+const drainTimeout = 5 * time.Second
 
 // rpcServer serves the JSON-RPC modules eth, net, txpool and web3. It replaces go-ethereum's own server, which writes to the
 // data folder before it knows that its port is free, and which reports blocks before they are on disk.
@@ -29,7 +29,7 @@ type rpcServer struct {
 }
 
 // serveRPC serves on listener until close.
-func serveRPC(listener net.Listener, apis []rpc.API, durable *gate) (*rpcServer, error) {
+func serveRPC(listener net.Listener, apis []rpc.API, durable *durabilityGate) (*rpcServer, error) {
 	s := &rpcServer{rpc: rpc.NewServer(), done: make(chan error, 1)}
 	s.rpc.SetBatchLimits(node.DefaultConfig.BatchRequestLimit, node.DefaultConfig.BatchResponseMaxSize)
 	for _, api := range append(apis, rpc.API{Namespace: "web3", Service: web3{}}) {
@@ -46,7 +46,7 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *gate) (*rpcServer,
 	// The handler stack accepts only IP addresses and localhost as host names. This protects against DNS rebinding attacks
 	// from web pages.
 	s.http = &http.Server{
-		Handler:           node.NewHTTPHandlerStack(durable.hold(s.rpc), nil, []string{"localhost"}, nil, false),
+		Handler:           node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil, []string{"localhost"}, nil, false),
 		ReadHeaderTimeout: rpc.DefaultHTTPTimeouts.ReadHeaderTimeout,
 		ReadTimeout:       rpc.DefaultHTTPTimeouts.ReadTimeout,
 		WriteTimeout:      rpc.DefaultHTTPTimeouts.WriteTimeout,
@@ -56,9 +56,9 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *gate) (*rpcServer,
 	return s, nil
 }
 
-// close stops the server. Requests that are open for longer than drainTime are aborted.
+// close stops the server. Requests that are open for longer than drainTimeout are aborted.
 func (s *rpcServer) close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, drainTime)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
@@ -80,26 +80,26 @@ func (web3) ClientVersion() string { return "keysteward-devchain" }
 // Sha3 implements web3_sha3: Keccak-256 of input.
 func (web3) Sha3(input hexutil.Bytes) hexutil.Bytes { return crypto.Keccak256(input) }
 
-// gate delays responses while a block is sealed and written, so that no response shows a block before it is on disk.
+// durabilityGate delays responses while a block is sealed and written, so that no response shows a block before it is on disk.
 // Requests are still processed meanwhile, because a request may be waiting for that block (eth_sendRawTransactionSync).
-type gate struct {
+type durabilityGate struct {
 	mu     sync.RWMutex
 	failed error
 }
 
 // seal runs the function do, which seals a block and writes it to disk. All RPC responses are held back in the meantime. If
 // the function fails, every later response is an error, because the state of the disk is unknown.
-func (g *gate) seal(do func() error) error {
+func (g *durabilityGate) seal(do func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.failed = do()
 	return g.failed
 }
 
-// hold wraps next so that each response waits until the block that is being sealed, if any, is on disk.
-func (g *gate) hold(next http.Handler) http.Handler {
+// delayResponses wraps next so that each response waits until the block that is being sealed, if any, is on disk.
+func (g *durabilityGate) delayResponses(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := held{header: w.Header(), status: http.StatusOK}
+		answer := bufferedResponse{header: w.Header(), status: http.StatusOK}
 		next.ServeHTTP(&answer, r)
 		g.mu.RLock()
 		failed := g.failed
@@ -114,13 +114,13 @@ func (g *gate) hold(next http.Handler) http.Handler {
 	})
 }
 
-// held buffers a response.
-type held struct {
+// bufferedResponse buffers a response.
+type bufferedResponse struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (h *held) Header() http.Header             { return h.header }
-func (h *held) WriteHeader(status int)          { h.status = status }
-func (h *held) Write(chunk []byte) (int, error) { return h.body.Write(chunk) }
+func (h *bufferedResponse) Header() http.Header             { return h.header }
+func (h *bufferedResponse) WriteHeader(status int)          { h.status = status }
+func (h *bufferedResponse) Write(chunk []byte) (int, error) { return h.body.Write(chunk) }

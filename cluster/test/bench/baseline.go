@@ -54,7 +54,7 @@ func (all builds) inTurns(measure func(*shortEpochs) ([]figure, error)) ([]figur
 				return nil, fmt.Errorf("%s: %w", all[build].bin, err)
 			}
 			for _, f := range figures {
-				logProgress(fmt.Sprintf("  round %d of %s: %s: %s %s", round+1, all[build].bin, f.Name, rounded(f.Value), f.Unit))
+				logProgress(fmt.Sprintf("  round %d of %s: %s: %s %s", round+1, all[build].bin, f.Name, formatRounded(f.Value), f.Unit))
 			}
 			turns[build] = append(turns[build], figures)
 		}

@@ -30,7 +30,7 @@ const (
 // the same Kubernetes.
 type cloudBench struct {
 	*localCluster
-	leader       target
+	leader       leaderProcess
 	requests     certificatesclient.CertificateSigningRequestInterface
 	bareRequests int // CSRs created by the bare program so far
 }

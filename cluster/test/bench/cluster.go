@@ -128,10 +128,10 @@ func (c *localCluster) allReady(ctx context.Context, f launcher.File) bool {
 }
 
 // leader returns the API URL and process ID of the leader.
-func (c *localCluster) leader(ctx context.Context) (target, error) {
+func (c *localCluster) leader(ctx context.Context) (leaderProcess, error) {
 	f, err := c.ReadFile()
 	if err != nil {
-		return target{}, err
+		return leaderProcess{}, err
 	}
 	for _, n := range f.Nodes {
 		var status wire.Cluster
@@ -140,11 +140,11 @@ func (c *localCluster) leader(ctx context.Context) (target, error) {
 		}
 		for _, l := range f.Nodes {
 			if l.ID == status.Leader {
-				return target{API: l.API, PID: l.PID}, nil
+				return leaderProcess{API: l.API, PID: l.PID}, nil
 			}
 		}
 	}
-	return target{}, errors.New("no leader")
+	return leaderProcess{}, errors.New("no leader")
 }
 
 // termOfAll returns the highest term of the nodes. It fails if one of them has stopped.
@@ -167,7 +167,7 @@ func (c *localCluster) termOfAll(ctx context.Context) (term int64, err error) {
 	return term, nil
 }
 
-type target struct {
+type leaderProcess struct {
 	API string
 	PID int
 }

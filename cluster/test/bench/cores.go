@@ -30,8 +30,8 @@ func usableCores(ctx context.Context) (cores []string, err error) {
 	return cores, nil
 }
 
-// confine lets processes, and those that they start later, run only on the given cores.
-func confine(ctx context.Context, processes []int, cores []string) (failures error) {
+// pinToCores lets processes, and those that they start later, run only on the given cores.
+func pinToCores(ctx context.Context, processes []int, cores []string) (failures error) {
 	for _, id := range processes {
 		//nolint:gosec // numbers
 		taskset := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", strings.Join(cores, ","), strconv.Itoa(id))

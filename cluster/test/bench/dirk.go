@@ -29,7 +29,7 @@ type dirkSigner struct {
 
 // startDirk returns when each key has signed once, which makes Dirk decrypt it.
 func startDirk(ctx context.Context, b *bench, secrets []*validator.SecretKey, keys []validatorKey) (*dirkSigner, error) {
-	client, err := tool(ctx, b.tool, "dirk-client")
+	client, err := buildTool(ctx, b.tool, "dirk-client")
 	if err != nil {
 		return nil, err
 	}

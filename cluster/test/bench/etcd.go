@@ -38,8 +38,8 @@ type etcdCluster struct {
 
 var errEtcd = errors.New("etcd")
 
-// tool builds a program of a pinned version, unless it exists, and returns its path.
-func tool(ctx context.Context, script, name string) (string, error) {
+// buildTool builds a program of a pinned version, unless it exists, and returns its path.
+func buildTool(ctx context.Context, script, name string) (string, error) {
 	cmd := exec.CommandContext(ctx, script, name) //nolint:gosec // our own script
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -53,11 +53,11 @@ func tool(ctx context.Context, script, name string) (string, error) {
 func startEtcd(ctx context.Context, dir, script string) (*etcdCluster, error) {
 	c := &etcdCluster{jsonClient: jsonClient{http: &http.Client{Timeout: time.Second}}}
 	var err error
-	c.server, err = tool(ctx, script, "etcd")
+	c.server, err = buildTool(ctx, script, "etcd")
 	if err != nil {
 		return nil, err
 	}
-	c.load, err = tool(ctx, script, "benchmark")
+	c.load, err = buildTool(ctx, script, "benchmark")
 	if err != nil {
 		return nil, err
 	}

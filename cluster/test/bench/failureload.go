@@ -63,7 +63,7 @@ func (c *linkedCluster) beginHistories(ctx context.Context) error {
 // repeat lets the failure happen several times, each time to a healthy cluster.
 func (c *linkedCluster) repeat(ctx context.Context, f failure, runs int) (*failureRuns, error) {
 	results := &failureRuns{}
-	before, err := c.settle(ctx)
+	before, err := c.awaitStable(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (c *linkedCluster) repeat(ctx context.Context, f failure, runs int) (*failu
 			return nil, fmt.Errorf("%s, run %d: %w", f.name, run+1, err)
 		}
 	}
-	after, err := c.settle(ctx)
+	after, err := c.awaitStable(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failure
 	if err != nil {
 		return err
 	}
-	now, err := c.settle(ctx)
+	now, err := c.awaitStable(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failure
 	var load sync.WaitGroup
 	defer load.Wait()
 	load.Go(func() {
-		latencies, failed, err := c.conns.attest(ctx, spread(list, period))
+		latencies, failed, err := c.conns.attest(ctx, spreadDueTimes(list, period))
 		results.attestations = append(results.attestations, slices.Max(latencies))
 		results.count(len(list), failed, err)
 	})

@@ -32,9 +32,9 @@ func measureHangingDisk(ctx context.Context, b *bench) error {
 	})
 }
 
-func measureLostMachine(ctx context.Context, b *bench) error {
+func measureLostNode(ctx context.Context, b *bench) error {
 	return b.withLinked(ctx, func(c *linkedCluster) ([]figure, error) {
-		return c.measure(ctx, b.failovers, failure{"the leader's machine is lost", c.lose, outageLoad})
+		return c.measure(ctx, b.failovers, failure{"the leader's machine is lost", c.isolate, outageLoad})
 	})
 }
 
@@ -62,10 +62,10 @@ func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failu
 	return figures, nil
 }
 
-// lose makes a node silent for members and proxies, without refusing or resetting any connection. Its process is paused too, so
+// isolate makes a node silent for members and proxies, without refusing or resetting any connection. Its process is paused too, so
 // that it uses no processor time and does not reach Kubernetes.
-func (c *linkedCluster) lose(i int) faults.Fault {
-	return together("lose the machine of "+faults.NodeName(i), c.Isolate(i), c.BlockPods(i), c.Pause(i))
+func (c *linkedCluster) isolate(i int) faults.Fault {
+	return combineFaults("lose the machine of "+faults.NodeName(i), c.Isolate(i), c.BlockPods(i), c.Pause(i))
 }
 
 // stall pauses these nodes for stallTime.
@@ -75,7 +75,7 @@ func (c *linkedCluster) stall(nodes ...int) faults.Fault {
 		pauses = append(pauses, c.Pause(i))
 	}
 	return faults.New("stall", func(ctx context.Context) (func(context.Context) error, error) {
-		resume, err := together("pause", pauses...).Inject(ctx)
+		resume, err := combineFaults("pause", pauses...).Inject(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +85,8 @@ func (c *linkedCluster) stall(nodes ...int) faults.Fault {
 	})
 }
 
-// together returns one fault that consists of several.
-func together(name string, parts ...faults.Fault) faults.Fault {
+// combineFaults returns one fault that consists of several.
+func combineFaults(name string, parts ...faults.Fault) faults.Fault {
 	return faults.New(name, func(ctx context.Context) (func(context.Context) error, error) {
 		var heals []func(context.Context) error
 		healAll := func(ctx context.Context) (err error) {

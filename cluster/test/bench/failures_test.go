@@ -27,11 +27,11 @@ func TestTogetherLeavesNoFaultBehind(t *testing.T) {
 		})
 	}
 
-	_, err := together("last cannot begin", part(nil, nil), part(errFault, nil)).Inject(t.Context())
+	_, err := combineFaults("last cannot begin", part(nil, nil), part(errFault, nil)).Inject(t.Context())
 	require.ErrorIs(t, err, errFault)
 	require.Zero(t, active)
 
-	heal, err := together("first cannot end", part(nil, errFault), part(nil, nil)).Inject(t.Context())
+	heal, err := combineFaults("first cannot end", part(nil, errFault), part(nil, nil)).Inject(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 2, active)
 	require.ErrorIs(t, heal(t.Context()), errFault)

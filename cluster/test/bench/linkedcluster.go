@@ -133,8 +133,8 @@ type leadership struct {
 	term   int64
 }
 
-// settle waits until all nodes are ready and follow the same leader.
-func (c *linkedCluster) settle(ctx context.Context) (now leadership, err error) {
+// awaitStable waits until all nodes are ready and follow the same leader.
+func (c *linkedCluster) awaitStable(ctx context.Context) (now leadership, err error) {
 	err = poll(ctx, rejoinTimeout, func() bool {
 		var agreed bool
 		now, agreed = c.agreement(ctx)

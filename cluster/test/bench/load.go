@@ -34,7 +34,7 @@ func (c *localCluster) fillPool(ctx context.Context, keys int) ([]figure, error)
 }
 
 // deposit requests keys for the pod "stock", and returns the fencing token when it has them.
-func (c *localCluster) deposit(ctx context.Context, leader target, keys int) (fence int64, err error) {
+func (c *localCluster) deposit(ctx context.Context, leader leaderProcess, keys int) (fence int64, err error) {
 	var a wire.Allocation
 	err = poll(ctx, depositTimeout, func() bool {
 		code, err := c.call(ctx, http.MethodPost, leader.API+"/v1/allocations", allocationRequest("stock", keys), &a)
@@ -46,7 +46,7 @@ func (c *localCluster) deposit(ctx context.Context, leader target, keys int) (fe
 	return a.Fence, nil
 }
 
-func (c *localCluster) release(ctx context.Context, leader target, pod string, fence int64) error {
+func (c *localCluster) release(ctx context.Context, leader leaderProcess, pod string, fence int64) error {
 	code, err := c.call(ctx, http.MethodDelete, fmt.Sprintf("%s/v1/allocations/bench/%s?fence=%d", leader.API, pod, fence), nil, nil)
 	if err == nil && code != http.StatusNoContent {
 		err = fmt.Errorf("release of %s: status %d", pod, code)

@@ -25,7 +25,7 @@ var loadedLine = regexp.MustCompile(`: (\d+) local keystores`)
 // measureLoading measures the time from a pod's request for free keys until Lodestar has decrypted them, with the default
 // key derivation and with --kdf fast. The default takes minutes, so it runs once.
 func measureLoading(ctx context.Context, b *bench) error {
-	packages, err := tool(ctx, b.tool, "lodestar-cli")
+	packages, err := buildTool(ctx, b.tool, "lodestar-cli")
 	if err != nil {
 		return err
 	}

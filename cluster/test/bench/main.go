@@ -138,7 +138,7 @@ func printTable(out io.Writer, figures []figure) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintln(w, "what\tvalue\tunit\tp50 ms\tp99 ms\tof etcd's\t")
 	for _, f := range figures {
-		_, _ = fmt.Fprintf(w, "%s\t%.3f\t%s\t%s\t%s\t%s\t\n", f.Name, f.Value, f.Unit, optional(f.P50ms), optional(f.P99ms), optional(f.OfEtcd))
+		_, _ = fmt.Fprintf(w, "%s\t%.3f\t%s\t%s\t%s\t%s\t\n", f.Name, f.Value, f.Unit, formatOptional(f.P50ms), formatOptional(f.P99ms), formatOptional(f.OfEtcd))
 	}
 	_ = w.Flush()
 }
@@ -155,19 +155,19 @@ func printMarkdown(out io.Writer, figures []figure) {
 		if f.OfEtcd > 0 {
 			compared = fmt.Sprintf("%.2f", f.OfEtcd)
 		}
-		_, _ = fmt.Fprintf(out, "| %s | %s %s | %s | %s |\n", f.Name, rounded(f.Value), f.Unit, percentiles, compared)
+		_, _ = fmt.Fprintf(out, "| %s | %s %s | %s | %s |\n", f.Name, formatRounded(f.Value), f.Unit, percentiles, compared)
 	}
 }
 
-// rounded omits decimals from 100 on.
-func rounded(v float64) string {
+// formatRounded omits decimals from 100 on.
+func formatRounded(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
 	}
 	return fmt.Sprintf("%.3g", v)
 }
 
-func optional(v float64) string {
+func formatOptional(v float64) string {
 	if v == 0 {
 		return ""
 	}

@@ -22,7 +22,7 @@ import (
 
 const (
 	cloudsPerServer = 100
-	restFor         = 40 * time.Second // two drift checks
+	idleTime        = 40 * time.Second // two drift checks
 	settleFor       = 6 * time.Second  // until just after the drift check that follows a change
 	withdrawals     = 10
 	drifts          = 3
@@ -68,10 +68,10 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 		}
 	}
 	before := processorTimeOf(m.leader.PID)
-	time.Sleep(restFor)
+	time.Sleep(idleTime)
 	return b.add([]figure{{
 		Name: fmt.Sprintf("leader at rest with %d clouds in %d API servers", cloudsPerServer*b.apiServers, b.apiServers), Unit: "% of a core",
-		Value: 100 * (processorTimeOf(m.leader.PID) - before).Seconds() / restFor.Seconds(), Runs: 1,
+		Value: 100 * (processorTimeOf(m.leader.PID) - before).Seconds() / idleTime.Seconds(), Runs: 1,
 	}}, nil)
 }
 

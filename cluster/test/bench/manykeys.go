@@ -62,7 +62,7 @@ func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) 
 	return figures, nil
 }
 
-func fixed(name string, commands ...fsmpb.Body) keyStep {
+func fixedStep(name string, commands ...fsmpb.Body) keyStep {
 	return keyStep{name, func() []fsmpb.Body { return commands }}
 }
 
@@ -72,7 +72,7 @@ func (k keyCommands) step(name string, body func(part [][]byte) fsmpb.Body) keyS
 }
 
 // podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool has no free keys.
-var podWaits = fixed("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
+var podWaits = fixedStep("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
 
 func (k keyCommands) podLeaves() keyStep {
 	return keyStep{"", func() []fsmpb.Body {
@@ -93,7 +93,7 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 		{"confirm stopped", k.confirmations},
 		{"find deposits", k.foundDeposits},
 		k.step("observe validators", observeValidators),
-		k.step("re-encrypt", k.reseal),
+		k.step("re-encrypt", k.reencrypt),
 		k.step("pause", pause),
 		{"end the quarantine", endOfQuarantine},
 		k.step("resume", resume),
@@ -109,8 +109,8 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 		{"release keystores", k.releases},
 		{"free them", endOfQuarantine},
 		k.podLeaves(),
-		fixed("share the pool", externalPool(benchPool, 2)),
-		fixed("stop sharing it", externalPool(benchPool, 0)),
+		fixedStep("share the pool", externalPool(benchPool, 2)),
+		fixedStep("stop sharing it", externalPool(benchPool, 0)),
 		k.step("move", func(part [][]byte) fsmpb.Body { return &fsmpb.MoveKeys{Pubkeys: part, Pool: "other"} }),
 		podWaits,
 		k.step("allow exits", allowExits),
@@ -155,7 +155,7 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 		return bodies
 	}
 	return []keyStep{
-		fixed("", pool, &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: 1, Pool: "other"}),
+		fixedStep("", pool, &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: 1, Pool: "other"}),
 		k.step("generate", func(part [][]byte) fsmpb.Body {
 			generate := &fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: part}
 			next += uint64(len(part))
@@ -191,7 +191,7 @@ func allowExits(part [][]byte) fsmpb.Body {
 	return &fsmpb.AllowExits{Exits: exits, MaxPerDay: 1 << 20}
 }
 
-func (k keyCommands) reseal(part [][]byte) fsmpb.Body {
+func (k keyCommands) reencrypt(part [][]byte) fsmpb.Body {
 	return &fsmpb.Reseal{Records: each(part, func(pubkey []byte) *fsmpb.Resealed {
 		old := k.View().Key(pubkey).GetSealed()
 		sum := sha256.Sum256(old)

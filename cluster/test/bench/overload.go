@@ -48,9 +48,9 @@ func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err er
 		nodes = append(nodes, itsNodes...)
 		pods = append(pods, itsPods...)
 	}
-	defer func() { err = errors.Join(err, confine(ctx, nodes, cores), confine(ctx, pods, cores)) }()
+	defer func() { err = errors.Join(err, pinToCores(ctx, nodes, cores), pinToCores(ctx, pods, cores)) }()
 	half := len(cores) / 2
-	if err := errors.Join(confine(ctx, nodes, cores[:half]), confine(ctx, pods, cores[half:])); err != nil {
+	if err := errors.Join(pinToCores(ctx, nodes, cores[:half]), pinToCores(ctx, pods, cores[half:])); err != nil {
 		return nil, err
 	}
 	return all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, nodes apart from pods: ") })

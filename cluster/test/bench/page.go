@@ -27,7 +27,7 @@ type pageBench struct {
 	*localCluster
 
 	api     *client.Client
-	node    target
+	node    leaderProcess
 	changes int
 }
 
@@ -113,8 +113,8 @@ func (p *pageBench) assign(ctx context.Context, namespace, pod string, keys int6
 	return a, err
 }
 
-// change assigns the free key to the pod bench/change-N, or releases it again.
-func (p *pageBench) change(ctx context.Context) error {
+// toggleAllocation assigns the free key to the pod bench/change-N, or releases it again.
+func (p *pageBench) toggleAllocation(ctx context.Context) error {
 	pod := fmt.Sprint("change-", p.changes/2)
 	p.changes++
 	if p.changes%2 == 1 {
@@ -136,7 +136,7 @@ func (p *pageBench) timeView(ctx context.Context, path string) ([]figure, error)
 	}
 	runs := make([]time.Duration, pageRuns)
 	for i := range runs {
-		if err := p.change(ctx); err != nil {
+		if err := p.toggleAllocation(ctx); err != nil {
 			return nil, err
 		}
 		begin := time.Now()
@@ -170,7 +170,7 @@ func (p *pageBench) inBrowser(ctx context.Context) ([]figure, error) {
 		visible := fmt.Sprintf(`new Promise(done => { const look = () =>
 			Boolean(document.getElementById("ns-bench")) === %t ? done(true) : requestAnimationFrame(look); look() })`, p.changes%2 == 0)
 		begin := time.Now()
-		if err := p.change(ctx); err != nil {
+		if err := p.toggleAllocation(ctx); err != nil {
 			return nil, err
 		}
 		if _, err := browser.Evaluate[bool](tab, visible); err != nil {

@@ -139,7 +139,7 @@ func (p *pageBench) leaderLoad(ctx context.Context, pages int, changeEvery time.
 	begin := time.Now()
 	before := processorTimeOf(p.node.PID)
 	for time.Since(begin) < pageDuration {
-		if err := p.change(ctx); err != nil {
+		if err := p.toggleAllocation(ctx); err != nil {
 			return 0, err
 		}
 		time.Sleep(changeEvery)

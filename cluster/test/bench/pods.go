@@ -64,7 +64,7 @@ func measurePods(ctx context.Context, b *bench) (err error) {
 
 // startKwok starts kwok for a Kubernetes and returns a function that stops it.
 func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), error) {
-	kwok, err := tool(ctx, b.tool, "kwok")
+	kwok, err := buildTool(ctx, b.tool, "kwok")
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (b *bench) startKwok(ctx context.Context, k *local.Kubernetes) (func(), err
 type podBench struct {
 	*localCluster
 
-	leader     target
+	leader     leaderProcess
 	kubernetes kubernetesclient.Interface
 }
 
@@ -253,7 +253,7 @@ func (p *podBench) awaitEnds(ctx context.Context, deleted <-chan string, n int) 
 				deleted = nil
 			}
 		case <-ticker.C:
-			ended, err := p.ended(ctx, deletedAt)
+			ended, err := p.collectEnded(ctx, deletedAt)
 			if err != nil {
 				return nil, err
 			}
@@ -265,8 +265,8 @@ func (p *podBench) awaitEnds(ctx context.Context, deleted <-chan string, n int) 
 	return took, nil
 }
 
-// ended removes the pods whose allocation has ended from deletedAt, and returns the time each took.
-func (p *podBench) ended(ctx context.Context, deletedAt map[string]time.Time) (took []time.Duration, err error) {
+// collectEnded removes the pods whose allocation has ended from deletedAt, and returns the time each took.
+func (p *podBench) collectEnded(ctx context.Context, deletedAt map[string]time.Time) (took []time.Duration, err error) {
 	var all wire.Assignments
 	if _, err := p.call(ctx, http.MethodGet, p.leader.API+"/v1/allocations?consistency=stale", nil, &all); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func (c *localCluster) post(ctx context.Context, url string, body any, want int)
 }
 
 // registerKubernetes creates the objects that all clouds of the benchmark share.
-func (c *localCluster) registerKubernetes(ctx context.Context, leader target, kubeconfig []byte) error {
+func (c *localCluster) registerKubernetes(ctx context.Context, leader leaderProcess, kubeconfig []byte) error {
 	err := c.post(ctx, leader.API+"/v2/projects", wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject}}, http.StatusCreated)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader target, ku
 	return c.registerCluster(ctx, leader, benchCluster, kubeconfig)
 }
 
-func (c *localCluster) registerCluster(ctx context.Context, leader target, name string, kubeconfig []byte) error {
+func (c *localCluster) registerCluster(ctx context.Context, leader leaderProcess, name string, kubeconfig []byte) error {
 	metadata, err := json.Marshal(wire.KubernetesCluster{Metadata: wire.ObjectMetadata{Name: name}})
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)
@@ -84,7 +84,7 @@ func (c *localCluster) registerCluster(ctx context.Context, leader target, name 
 }
 
 // createClouds creates n clouds that are ready to be instantiated, each with its own namespace.
-func (c *localCluster) createClouds(ctx context.Context, leader target, prefix, cluster string, n int) ([]string, error) {
+func (c *localCluster) createClouds(ctx context.Context, leader leaderProcess, prefix, cluster string, n int) ([]string, error) {
 	names := make([]string, n)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentClouds)
@@ -95,7 +95,7 @@ func (c *localCluster) createClouds(ctx context.Context, leader target, prefix, 
 	return names, g.Wait()
 }
 
-func (c *localCluster) createCloud(ctx context.Context, leader target, name, cluster string) error {
+func (c *localCluster) createCloud(ctx context.Context, leader leaderProcess, name, cluster string) error {
 	all := leader.API + cloudsURL
 	err := c.post(ctx, all, wire.LogicalCloud{
 		Metadata: wire.ObjectMetadata{Name: name},
@@ -117,14 +117,14 @@ func (c *localCluster) createCloud(ctx context.Context, leader target, name, clu
 	}, http.StatusCreated)
 }
 
-func (c *localCluster) instantiate(ctx context.Context, leader target, name string) error {
+func (c *localCluster) instantiate(ctx context.Context, leader leaderProcess, name string) error {
 	return c.post(ctx, leader.API+cloudsURL+"/"+name+"/instantiate", nil, http.StatusAccepted)
 }
 
 // await polls until the status of the cloud's only cluster satisfies reached. The reads are stale
 // ones: linearizable reads would delay the cluster's writes.
 func (c *localCluster) await(
-	ctx context.Context, leader target, name string, every time.Duration, reached func(wire.CloudClusterStatus) bool,
+	ctx context.Context, leader leaderProcess, name string, every time.Duration, reached func(wire.CloudClusterStatus) bool,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()

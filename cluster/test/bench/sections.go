@@ -89,7 +89,7 @@ var sections = []section{
 		return b.withPool(ctx, func(c *localCluster) ([]figure, error) { return c.measureFailover(ctx, b.failovers) })
 	}},
 	{"hanging-disk", fixedText("the leader's disk hangs"), measureHangingDisk},
-	{"lost-machine", fixedText("the leader's machine is lost"), measureLostMachine},
+	{"lost-machine", fixedText("the leader's machine is lost"), measureLostNode},
 	{"stalls", fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes", stallTime)), measureStalls},
 }
 

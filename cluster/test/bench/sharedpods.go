@@ -140,9 +140,9 @@ func (s *sharedPods) runClient(ctx context.Context, proxy string, offset time.Du
 	for slot := s.chain.Slot(time.Now()) + 1; sleep.For(ctx, time.Until(s.chain.Start(slot).Add(offset))) == nil; slot++ {
 		keys, err := s.keysOf(ctx, proxy)
 		if err != nil {
-			s.note(nil, 1, err)
+			s.record(nil, 1, err)
 		}
-		s.note(s.conns.attest(ctx, s.dutiesIn(slot, proxy, keys)))
+		s.record(s.conns.attest(ctx, s.dutiesIn(slot, proxy, keys)))
 	}
 }
 
@@ -170,7 +170,7 @@ func (s *sharedPods) attestFrom(slot int64) {
 	s.firstSlot = slot
 }
 
-func (s *sharedPods) note(latencies []time.Duration, missed int, failure error) {
+func (s *sharedPods) record(latencies []time.Duration, missed int, failure error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.latencies = append(s.latencies, latencies...)

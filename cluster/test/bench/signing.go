@@ -138,7 +138,7 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 		}
 		var all errgroup.Group
 		all.Go(func() error {
-			latencies, late, _ := s.conns.attest(ctx, spread(list, time.Second))
+			latencies, late, _ := s.conns.attest(ctx, spreadDueTimes(list, time.Second))
 			missed += late
 			votes = append(votes, slices.Max(latencies))
 			return nil

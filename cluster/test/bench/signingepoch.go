@@ -123,7 +123,7 @@ func (l *epochLoad) burst(ctx context.Context, begin time.Time, first int64, key
 		}
 	}
 	_ = workers.Wait()
-	l.note("a pod's selection proofs and registrations, until the last", time.Since(begin), nil)
+	l.record("a pod's selection proofs and registrations, until the last", time.Since(begin), nil)
 }
 
 // slot starts the duties of the i-th slot. Each key attests in one slot of the epoch.
@@ -149,7 +149,7 @@ func (l *epochLoad) slot(ctx context.Context, all *sync.WaitGroup, begin time.Ti
 	}
 	if i%2 == 0 {
 		kind = "attestations spread over a second"
-		list = spread(list, time.Second)
+		list = spreadDueTimes(list, time.Second)
 	}
 	for _, d := range list {
 		d.due += third
@@ -160,10 +160,10 @@ func (l *epochLoad) slot(ctx context.Context, all *sync.WaitGroup, begin time.Ti
 func (l *epochLoad) ask(ctx context.Context, kind string, due time.Time, d duty) {
 	time.Sleep(time.Until(due))
 	err := l.conns.sign(ctx, d)
-	l.note(kind, time.Since(due), err)
+	l.record(kind, time.Since(due), err)
 }
 
-func (l *epochLoad) note(kind string, took time.Duration, err error) {
+func (l *epochLoad) record(kind string, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {

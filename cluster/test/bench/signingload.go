@@ -55,8 +55,8 @@ func (a *attestations) take(ctx context.Context, n int) ([]duty, error) {
 	return list, nil
 }
 
-// spread sets random times within a period.
-func spread(list []duty, period time.Duration) []duty {
+// spreadDueTimes sets random times within a period.
+func spreadDueTimes(list []duty, period time.Duration) []duty {
 	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // the same in every run
 	for i := range list {
 		list[i].due = time.Duration(random.Int64N(int64(period)))

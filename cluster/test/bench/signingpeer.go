@@ -23,11 +23,11 @@ type postgresSigner struct {
 
 // startPostgresSigner starts it with the keys of secretBytes.
 func startPostgresSigner(ctx context.Context, b *bench, keys int) (*postgresSigner, error) {
-	program, err := tool(ctx, b.tool, "postgres-signer")
+	program, err := buildTool(ctx, b.tool, "postgres-signer")
 	if err != nil {
 		return nil, err
 	}
-	programs, err := tool(ctx, b.postgresql, "PostgreSQL")
+	programs, err := buildTool(ctx, b.postgresql, "PostgreSQL")
 	if err != nil {
 		return nil, err
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// signatureItself names the contender that does only the work which no attestation can avoid.
+// signatureItself names the load that does only the work which no attestation can avoid.
 const signatureItself = "BLS signatures of one hashed message"
 
-// contender is a load whose highest rate is compared.
-type contender struct {
+// comparedLoad is a load whose highest rate is compared.
+type comparedLoad struct {
 	name string
 	// servers are the processes of the signer, and clients all others besides this one.
 	servers, clients []int
@@ -49,7 +49,7 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		}
 	}
 	hashed := validator.HashRoot([32]byte{})
-	all := []contender{
+	all := []comparedLoad{
 		{"attestations", nodes, proxies, through(&s.conns)},
 		{"attestations with PostgreSQL", postgres, nil, through(direct)},
 		{"BLS signatures alone", nil, nil, alone(func(secret *validator.SecretKey, root [32]byte) { secret.Sign(root) })},
@@ -70,8 +70,8 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		}
 		server := []int{dirk.server.Process.Pid}
 		client := []int{dirk.client.Process.Pid}
-		all = append(all, contender{"attestations with Dirk's batch call", server, client, calls(true)},
-			contender{"attestations with Dirk's single calls", server, client, calls(false)})
+		all = append(all, comparedLoad{"attestations with Dirk's batch call", server, client, calls(true)},
+			comparedLoad{"attestations with Dirk's single calls", server, client, calls(false)})
 	}
 	for _, atOnce := range []int{signingWorkers, slotDuties} {
 		if err := s.add(s.rates(ctx, all, atOnce)); err != nil {
@@ -95,9 +95,9 @@ func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
 	return nodes, proxies, nil
 }
 
-// rates measures the contenders in turns, so that other work on the machine affects all. The figures are the means of all rounds.
-// The first contender is compared with each of the others.
-func (s *shortEpochs) rates(ctx context.Context, all []contender, atOnce int) ([]figure, error) {
+// rates measures the loads in turns, so that other work on the machine affects all. The figures are the means of all rounds.
+// The first load is compared with each of the others.
+func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int) ([]figure, error) {
 	rates := make([]figure, len(all))
 	costs := make([]figure, len(all))
 	serverCosts := make([]float64, len(all))
@@ -126,7 +126,7 @@ func (s *shortEpochs) rates(ctx context.Context, all []contender, atOnce int) ([
 	for _, other := range rates[1:] {
 		figures = append(figures, figure{Name: "ours as a multiple of " + other.Name, Unit: "times", Value: rates[0].Value / other.Value})
 	}
-	itself := slices.IndexFunc(all, func(c contender) bool { return c.name == signatureItself })
+	itself := slices.IndexFunc(all, func(c comparedLoad) bool { return c.name == signatureItself })
 	figures = append(figures, partsOfCost(costs[itself].Value, serverCosts[0], costs[0].Value)...)
 	for i := range figures {
 		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", atOnce, figures[i].Name)
@@ -144,7 +144,7 @@ func partsOfCost(signature, nodes, total float64) []figure {
 }
 
 // steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the next epoch does not count.
-func (s *shortEpochs) steadyRate(ctx context.Context, c contender, atOnce int) (figure, error) {
+func (s *shortEpochs) steadyRate(ctx context.Context, c comparedLoad, atOnce int) (figure, error) {
 	total := figure{Unit: "per second"}
 	var took time.Duration
 	for took < s.loadTime*99/100 {

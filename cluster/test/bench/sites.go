@@ -25,11 +25,11 @@ func measureSites(ctx context.Context, b *bench) (err error) {
 	}
 	b.figures = append(b.figures, epoch...)
 	logProgress("  lost sites")
-	if err := b.add(c.measure(ctx, b.failovers, failure{"the leader's site is lost", c.lose, outageLoad})); err != nil {
+	if err := b.add(c.measure(ctx, b.failovers, failure{"the leader's site is lost", c.isolate, outageLoad})); err != nil {
 		return err
 	}
 	// The loss of a follower needs fewer runs, because it involves no election and so no random timeout.
-	loseFollower := func(leader int) faults.Fault { return c.lose(followerOf(leader)) }
+	loseFollower := func(leader int) faults.Fault { return c.isolate(followerOf(leader)) }
 	return b.add(c.measure(ctx, (b.failovers+3)/4, failure{"a follower's site is lost", loseFollower, outageLoad}))
 }
 

@@ -51,7 +51,7 @@ func (in *installation) startNginx() {
 	for _, pod := range podNames {
 		fmt.Fprintf(&members, "server %s:8200 max_fails=0; ", in.machine.addresses[pod])
 	}
-	location := strings.Join(printed(t, "docs/start/kubernetes.md", "Ingress and proxies"), "\n")
+	location := strings.Join(indentedLines(t, "docs/start/kubernetes.md", "Ingress and proxies"), "\n")
 	provider := strings.Replace(in.provider, "localhost", "127.0.0.1", 1)
 	file := writeFile(t, dir, "nginx.conf", fmt.Sprintf(nginxConfiguration, &members, in.nginx, location, in.issuer, provider))
 

@@ -37,7 +37,7 @@ const (
 )
 
 // TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed, with its values. Helm, the
-// Kubernetes API, Traefik, the provider, the browser and the S3 server are real. [machine] stands in for what runs pods.
+// Kubernetes API, Traefik, the provider, the browser and the S3 server are real. [fakeKubelet] stands in for what runs pods.
 // The manual's settings for nginx serve the same members.
 func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	t.Parallel()
@@ -81,7 +81,7 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	in.requireStreamsPass("https://" + in.nginx.String())
 }
 
-// requireLive checks that an open list of clouds shows a new one by itself.
+// requireLive checks that an open list of clouds shows a new one automatically.
 func (in *installation) requireLive(l *laptop, name string) {
 	writeFile(in.t, in.operator.home, "other.yaml", fmt.Sprintf(otherCloud, name))
 	in.run("keysteward apply -f other.yaml")
@@ -107,7 +107,7 @@ type installation struct {
 	t        *testing.T
 	company  *company
 	operator *laptop
-	machine  *machine
+	machine  *fakeKubelet
 	// public is the address of Traefik. nginx serves Keysteward too, and at issuer the provider, whose own address is provider.
 	public, nginx, issuer netip.AddrPort
 	provider              string
@@ -123,7 +123,7 @@ func newInstallation(t *testing.T) *installation {
 	issuer := "https://" + in.issuer.String()
 	in.provider = in.company.startProvider(t, issuer, madeUpSecret)
 	kubernetes := kubetest.Start(t, kubetest.WithSigner())
-	in.machine = newMachine(t, kubernetes, in.company.caFile)
+	in.machine = newFakeKubelet(t, kubernetes, in.company.caFile)
 
 	path := []string{filepath.Dir(programs.Path(t, "keysteward")), filepath.Dir(programs.Path(t, "helm")), os.Getenv("PATH")}
 	programs.Path(t, "kubectl") // It is beside helm.
@@ -162,8 +162,8 @@ func (in *installation) edit(file, old, edited string) {
 	writeFile(in.t, in.operator.home, file, strings.ReplaceAll(text, old, edited))
 }
 
-// printed returns the indented lines under the heading that begins like this.
-func printed(t *testing.T, page, heading string) (lines []string) {
+// indentedLines returns the indented lines under the heading that begins like this.
+func indentedLines(t *testing.T, page, heading string) (lines []string) {
 	t.Helper()
 	_, rest, _ := strings.Cut(readFile(t, repository, page), "# "+heading)
 	section, _, _ := strings.Cut(rest, "\n#")
@@ -175,7 +175,7 @@ func printed(t *testing.T, page, heading string) (lines []string) {
 }
 
 func (in *installation) follow(step int) {
-	for _, command := range printed(in.t, kubeconfigsPage, fmt.Sprint(step, ". ")) {
+	for _, command := range indentedLines(in.t, kubeconfigsPage, fmt.Sprint(step, ". ")) {
 		switch {
 		case strings.HasPrefix(command, "helm install "):
 			helm := in.start(command)
@@ -213,7 +213,7 @@ func (in *installation) firstKubectl(account string) *laptop {
 	// Without a context, kubectl would fall back to its default address.
 	l.env = append(l.env, "KUBECONFIG="+filepath.Join(l.home, ".kube/config"), "KUBERNETES_MASTER="+in.machine.admin.Host)
 	var out string
-	for _, command := range printed(in.t, kubeconfigsPage, "6. ") {
+	for _, command := range indentedLines(in.t, kubeconfigsPage, "6. ") {
 		wait := sync.OnceValues(l.start(strings.ReplaceAll(command, addressOnPage, in.company.url)))
 		in.t.Cleanup(func() { _, _ = wait() }) // This logs the output if the browser's part fails.
 		if strings.HasPrefix(command, "keysteward login ") {

@@ -139,8 +139,8 @@ func (b *tab) press(keys string) {
 	b.must(Run(b.ctx, chromedp.KeyEvent(keys)))
 }
 
-// look saves a screenshot, and checks the width of the page.
-func (b *tab) look(name string) {
+// checkLayout saves a screenshot, and checks the width of the page.
+func (b *tab) checkLayout(name string) {
 	b.Helper()
 	picture, err := Run(b.ctx, chromedp.FullScreenshot(100))
 	require.NoError(b, err)
@@ -150,10 +150,10 @@ func (b *tab) look(name string) {
 	}
 }
 
-// check is [tab.look] with all default rules of axe-core, which take much longer.
+// check is [tab.checkLayout] with all default rules of axe-core, which take much longer.
 func (b *tab) check(name string) {
 	b.Helper()
-	b.look(name)
+	b.checkLayout(name)
 	axe, err := os.ReadFile(filepath.Join(programs.Path(b, "axe"), "node_modules/axe-core/axe.min.js"))
 	require.NoError(b, err)
 	violations := b.value(string(axe) + `;axe.run({preload: false, resultTypes: ["violations"]}).then(r =>
@@ -193,10 +193,10 @@ func (b *tab) hasHeadline(text string) {
 	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`, text))
 }
 
-// checkOutage looks at a view wide and narrow. An outage looks alike in all views, so axe-core checks only the overview.
+// checkOutage checks a view wide and narrow. An outage looks alike in all views, so axe-core checks only the overview.
 func (b *tab) checkOutage(situation, view string) {
 	b.Helper()
-	check := b.look
+	check := b.checkLayout
 	if view == "overview" {
 		check = b.check
 	}

@@ -15,12 +15,12 @@ import (
 const alarmEcho = 30 * time.Second
 
 // alarmCauses has the attention items that name a cause, and for each the faults that make it true. A node that is only stopped or
-// restarted must raise none of them. A starved node cannot be told from one with slow links and a slow disk.
-var alarmCauses = map[string]func(kind) bool{
-	attention.MemberUndialable.Code(): func(k kind) bool {
+// restarted must raise none of them. A starved node cannot be distinguished from one with slow links and a slow disk.
+var alarmCauses = map[string]func(faultKind) bool{
+	attention.MemberUndialable.Code(): func(k faultKind) bool {
 		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)
 	},
-	attention.MemberSlowDisk.Code(): func(k kind) bool {
+	attention.MemberSlowDisk.Code(): func(k faultKind) bool {
 		return k.loops || slices.Contains([]string{"slow-log", "hung-log", "all-disks-slow", "slow-election", "starve", "starve-all"}, k.name)
 	},
 }
@@ -57,10 +57,10 @@ func (r *dutyRecord) falseAlarms() (found []string) {
 	for _, a := range r.alarms {
 		before := span{a.at.Add(-alarmEcho), a.at}
 		caused := slices.ContainsFunc(r.impairments, func(i impairment) bool { return i.overlap(before) >= 0 && alarmCauses[a.Code](i.kind) })
-		busy := r.machine.stalledIn(before) >= alarmEcho*busyPercent/100
+		busy := r.stalls.stalledIn(before) >= alarmEcho*busyPercent/100
 		if !caused && !busy {
 			found = append(found, fmt.Sprintf("false alarm %s at %s: %s", a.Code, a.at.UTC().Format(clockFormat), a.Title))
 		}
 	}
-	return summary(found)
+	return limitViolations(found)
 }

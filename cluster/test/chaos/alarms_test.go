@@ -29,7 +29,7 @@ func TestAlarmIsTrueOnlySoonAfterAFaultOfItsKind(t *testing.T) {
 		r.addImpairment(fault)
 		r.addAlarms(wire.Attention{Items: []wire.AttentionItem{{Code: c.code}}}, second(c.at))
 		require.Len(t, r.judge().violations, c.violations, "%+v", c)
-		r.machine.addStall(span{second(0), second(c.at)})
+		r.stalls.addStall(span{second(0), second(c.at)})
 		require.Empty(t, r.judge().violations, "%+v on a busy machine", c)
 	}
 }

@@ -110,44 +110,44 @@ func staleQuery(cursor string) url.Values {
 
 // state reads all keys, deposits, stake changes and allocations of a node.
 func (a apiClient) state(ctx context.Context, api string) (nodeState, error) {
-	var said nodeState
+	var state nodeState
 	for cursor, more := "", true; more; more = cursor != "" {
 		var page wire.KeyPage
 		if err := a.ask(ctx, api, "/v1/keys", staleQuery(cursor), &page); err != nil {
-			return said, err
+			return state, err
 		}
-		said.Keys = append(said.Keys, page.Keys...)
+		state.Keys = append(state.Keys, page.Keys...)
 		cursor = page.NextCursor
 	}
 	for cursor, more := "", true; more; more = cursor != "" {
 		var page wire.DepositPage
 		if err := a.ask(ctx, api, "/v1/deposits", staleQuery(cursor), &page); err != nil {
-			return said, err
+			return state, err
 		}
-		said.Deposits = append(said.Deposits, page.Deposits...)
+		state.Deposits = append(state.Deposits, page.Deposits...)
 		cursor = page.NextCursor
-		said.Accounts = page.Accounts
+		state.Accounts = page.Accounts
 	}
 	for cursor, more := "", true; more; more = cursor != "" {
 		var page wire.StakeChangePage
 		if err := a.ask(ctx, api, "/v1/stake-changes", staleQuery(cursor), &page); err != nil {
-			return said, err
+			return state, err
 		}
-		said.Changes = append(said.Changes, page.Changes...)
+		state.Changes = append(state.Changes, page.Changes...)
 		cursor = page.NextCursor
 	}
 	var assignments wire.Assignments
 	if err := a.ask(ctx, api, "/assignments", staleQuery(""), &assignments); err != nil {
-		return said, err
+		return state, err
 	}
 	for _, a := range assignments.Assignments {
 		if a.Shared {
-			said.Shares = append(said.Shares, a)
+			state.Shares = append(state.Shares, a)
 		} else {
-			said.Allocations = append(said.Allocations, a)
+			state.Allocations = append(state.Allocations, a)
 		}
 	}
-	return said, nil
+	return state, nil
 }
 
 // applied reads the index of the last log entry that a node applied.

@@ -40,7 +40,7 @@ const (
 	linearizabilityTime = 2 * time.Minute
 )
 
-var errUnsettled = overdue("nodes and chain do not become consistent")
+var errUnsettled = overdueError("nodes and chain do not become consistent")
 
 // audit returns all violations after the clients have stopped. Patience limits the wait for pending
 // deposits.
@@ -96,7 +96,7 @@ func (s *testCluster) auditNodes(
 	if err != nil {
 		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
 	}
-	unsettled, said := s.awaitConsistent(ctx, patience, w.owners.mismatches)
+	unsettled, state := s.awaitConsistent(ctx, patience, w.owners.mismatches)
 	// A state that still changes proves nothing by differing from what is read later.
 	settled := len(unsettled) == 0
 	found := s.referee.blameDelay(unsettled...)
@@ -104,12 +104,12 @@ func (s *testCluster) auditNodes(
 	if settled {
 		found = slices.Concat(
 			found,
-			w.depositors.violations(said),
-			w.stakers.violations(said),
+			w.depositors.violations(state),
+			w.stakers.violations(state),
 			s.verify(ctx),
 		)
 	}
-	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), w.sharers.figures())
+	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(state), w.sharedPods.figures())
 	if w.clouds != nil {
 		found = append(found, w.clouds.violations(ctx, &s.referee)...)
 		w.clouds.close()
@@ -137,7 +137,7 @@ func (s *testCluster) auditNodes(
 		found = append(found, s.referee.blameDelay(late)...)
 	}
 	if settled {
-		found = append(found, disagrees(replayed.machine.View(), said)...)
+		found = append(found, replayDifferences(replayed.machine.View(), state)...)
 	}
 	return found, nil
 }
@@ -173,15 +173,15 @@ func (s *testCluster) awaitConsistent(
 	ctx context.Context,
 	patience time.Duration,
 	more ...comparison,
-) (found []string, said nodeState) {
+) (found []string, state nodeState) {
 	err := await.For(ctx, patience, errUnsettled, func() bool {
-		found, said = s.compareNodes(ctx, more...)
+		found, state = s.compareNodes(ctx, more...)
 		return len(found) == 0
 	})
 	if err != nil && len(found) == 0 {
 		found = []string{err.Error()}
 	}
-	return found, said
+	return found, state
 }
 
 // comparison returns differences between the chain and a node.
@@ -193,13 +193,13 @@ func (s *testCluster) compareNodes(
 	more ...comparison,
 ) (found []string, first nodeState) {
 	for i, api := range s.Nodes.APIs() {
-		said, err := s.state(ctx, api)
+		state, err := s.state(ctx, api)
 		if err != nil {
 			return []string{fmt.Sprintf("n%d: %v", i+1, err)}, first
 		}
 		if i == 0 {
-			first = said
-		} else if d := difference(first, said); d != "" {
+			first = state
+		} else if d := difference(first, state); d != "" {
 			found = append(found, fmt.Sprintf("n1 and n%d differ: %s", i+1, d))
 		}
 	}
@@ -209,7 +209,7 @@ func (s *testCluster) compareNodes(
 				fmt.Sprintf("the keys of %s are still quarantined with proof", a.Pod))
 		}
 	}
-	found = append(found, holdings(first)...)
+	found = append(found, holderViolations(first)...)
 	chain, err := s.ledger.Read(ctx)
 	if err != nil {
 		return append(found, err.Error()), first
@@ -245,10 +245,10 @@ func differs[T any](what string, a, b []T) string {
 	return ""
 }
 
-// holdings checks that no key has two holders, and that keys and allocations agree.
-func holdings(said nodeState) (found []string) {
+// holderViolations checks that no key has two holders, and that keys and allocations agree.
+func holderViolations(state nodeState) (found []string) {
 	holder := map[string]wire.Allocation{}
-	for _, a := range said.Allocations {
+	for _, a := range state.Allocations {
 		for _, key := range a.Keys {
 			if other, twice := holder[key]; twice {
 				found = append(found,
@@ -257,7 +257,7 @@ func holdings(said nodeState) (found []string) {
 			holder[key] = a
 		}
 	}
-	for _, k := range said.Keys {
+	for _, k := range state.Keys {
 		a, has := holder[k.Pubkey]
 		taken := k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
 		holderDiffers := has && (a.Pod != k.Holder.Pod ||

@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// sound returns the state of a node without violations.
-func sound() nodeState {
+// consistentState returns the state of a node without violations.
+func consistentState() nodeState {
 	return nodeState{
 		Keys: []wire.Key{
 			{Pubkey: "k", State: wire.KeyStateHeld, Fence: 4, Holder: wire.Pod{Pod: "p", PodUID: "u"}},
@@ -21,7 +21,7 @@ func sound() nodeState {
 
 func TestHoldings(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, holdings(sound()))
+	require.Empty(t, holderViolations(consistentState()))
 	for name, c := range map[string]struct {
 		spoil func(*nodeState)
 		says  string
@@ -37,23 +37,23 @@ func TestHoldings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			said := sound()
-			c.spoil(&said)
-			require.NotEmpty(t, holdings(said))
-			require.Contains(t, holdings(said)[0], c.says)
+			state := consistentState()
+			c.spoil(&state)
+			require.NotEmpty(t, holderViolations(state))
+			require.Contains(t, holderViolations(state)[0], c.says)
 		})
 	}
 }
 
 func TestDifference(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, difference(sound(), sound()))
-	other := sound()
+	require.Empty(t, difference(consistentState(), consistentState()))
+	other := consistentState()
 	other.Keys[1].Fence = 3
-	require.Contains(t, difference(sound(), other), "keys: ")
-	other = sound()
+	require.Contains(t, difference(consistentState(), other), "keys: ")
+	other = consistentState()
 	other.Allocations = nil
-	require.Contains(t, difference(sound(), other), "1 and 0 allocations")
+	require.Contains(t, difference(consistentState(), other), "1 and 0 allocations")
 }
 
 func TestDepositorsKeepTheirKeys(t *testing.T) {

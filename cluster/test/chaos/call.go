@@ -148,8 +148,8 @@ func (c *caller) classify(r reply) (history.Outcome, string) {
 	return history.Refused, p.Type
 }
 
-// note records an operation with its result.
-func (c *caller) note(o history.Op, r reply) history.Op {
+// record records an operation with its result.
+func (c *caller) record(o history.Op, r reply) history.Op {
 	o.End = c.rec.Now()
 	o.Client = c.id
 	o.Outcome = r.outcome

@@ -76,9 +76,9 @@ func TestNobodyListens(t *testing.T) {
 	x := newTestCaller(t, granted, granted)
 	x.apis[0] = "http://127.0.0.1:1"
 	require.Equal(t, history.Refused, x.allocate(t.Context(), 0, "p", "u", 1).Outcome, "it was never sent")
-	over, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Equal(t, history.Unknown, x.allocate(over, 1, "p", "u", 1).Outcome)
+	require.Equal(t, history.Unknown, x.allocate(canceled, 1, "p", "u", 1).Outcome)
 }
 
 func TestRedirectIsFollowedOnce(t *testing.T) {

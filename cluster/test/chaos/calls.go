@@ -30,7 +30,7 @@ func (c *caller) allocate(ctx context.Context, node int, pod, uid string, keys i
 			o.Held = holding(a)
 		}
 	}
-	return c.note(o, r)
+	return c.record(o, r)
 }
 
 // release releases a pod's keys, optionally with operator confirmation. Fence 0 withdraws the pod's
@@ -41,7 +41,7 @@ func (c *caller) release(ctx context.Context, node int, pod, uid string, fence i
 	if confirmed {
 		q.Set("confirmStopped", "true")
 	}
-	return c.note(o, c.send(ctx, node, http.MethodDelete, podPath(pod), q, nil))
+	return c.record(o, c.send(ctx, node, http.MethodDelete, podPath(pod), q, nil))
 }
 
 func (c *caller) read(ctx context.Context, node int, pod string, kind history.Kind) history.Op {
@@ -63,7 +63,7 @@ func (c *caller) read(ctx context.Context, node int, pod string, kind history.Ki
 		o.Held = holding(s.Allocation)
 		o.Waiting = s.Pending.PodUID
 	}
-	return c.note(o, r)
+	return c.record(o, r)
 }
 
 // holding returns nil without an allocation.

@@ -72,7 +72,7 @@ func named(name string) wire.ObjectMetadata { return wire.ObjectMetadata{Name: n
 func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 	name := fmt.Sprintf("cloud-%d", i)
 	for ctx.Err() == nil {
-		c.describe(ctx, name)
+		c.createResources(ctx, name)
 		if c.act(ctx, name, client.Instantiate) {
 			c.use(ctx, name)
 			if r.IntN(2) == 0 && c.act(ctx, name, client.RotateKey) {
@@ -86,8 +86,8 @@ func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 	}
 }
 
-// describe creates missing resources.
-func (c *clouds) describe(ctx context.Context, name string) {
+// createResources creates missing resources.
+func (c *clouds) createResources(ctx context.Context, name string) {
 	_, _ = c.client.LogicalClouds(project).Create(ctx, wire.LogicalCloud{
 		Metadata: named(name), Spec: wire.LogicalCloudSpec{Namespace: name, User: wire.CloudUser{UserName: cloudUser}},
 	})
@@ -135,7 +135,7 @@ func (c *clouds) use(ctx context.Context, name string) {
 	if failure != nil || after.Generation != before.Generation {
 		return
 	}
-	c.note(name, before, text, who, err)
+	c.checkKubeconfig(name, before, text, who, err)
 }
 
 var errAnonymous = errors.New("authentication failed")
@@ -160,8 +160,8 @@ func whoami(ctx context.Context, kubeconfig []byte) (string, error) {
 	return user.Username, nil
 }
 
-// note compares a kubeconfig with all earlier ones.
-func (c *clouds) note(name string, status wire.LogicalCloudStatus, kubeconfig []byte, who string, err error) {
+// checkKubeconfig compares a kubeconfig with all earlier ones.
+func (c *clouds) checkKubeconfig(name string, status wire.LogicalCloudStatus, kubeconfig []byte, who string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.given++
@@ -203,7 +203,7 @@ func (c *clouds) note(name string, status wire.LogicalCloudStatus, kubeconfig []
 func (c *clouds) violations(ctx context.Context, r *referee) []string {
 	var left []string
 	err := await.For(ctx, settleTime, errUnsettled, func() bool {
-		left = c.leftOver(ctx)
+		left = c.orphanedUsers(ctx)
 		return len(left) == 0
 	})
 	c.mu.Lock()
@@ -215,13 +215,13 @@ func (c *clouds) violations(ctx context.Context, r *referee) []string {
 	return found
 }
 
-// leftOver returns users that still have permissions without a cloud.
-func (c *clouds) leftOver(ctx context.Context) (found []string) {
+// orphanedUsers returns users that still have permissions without a cloud.
+func (c *clouds) orphanedUsers(ctx context.Context) (found []string) {
 	users, err := usersOf(ctx, c.kubeconfig)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	lives := map[string]bool{}
+	isLive := map[string]bool{}
 	all, err := c.client.LogicalClouds(project).List(ctx)
 	if err != nil {
 		return []string{err.Error()}
@@ -233,14 +233,14 @@ func (c *clouds) leftOver(ctx context.Context) (found []string) {
 		}
 		switch status.State {
 		case wire.CloudStateInstantiating, wire.CloudStateInstantiated:
-			lives[status.CommonName] = true
+			isLive[status.CommonName] = true
 		case wire.CloudStateTerminating:
 			return []string{status.Cloud + " is still being terminated"}
 		default:
 		}
 	}
 	for _, user := range users {
-		if !lives[user] {
+		if !isLive[user] {
 			found = append(found, user+" has permissions in Kubernetes but no cloud")
 		}
 	}

@@ -73,9 +73,9 @@ func (s *testCluster) crash(ctx context.Context, c crash, d *depositors) (found 
 	if ended := s.Nodes.Losses(); ended != s.kills {
 		return append(found, fmt.Sprintf("%d nodes were killed, but %d stopped", s.kills, ended))
 	}
-	more, said := s.awaitConsistent(ctx, restoreTime)
+	more, state := s.awaitConsistent(ctx, restoreTime)
 	if len(more) == 0 {
-		return append(found, d.auditAll(said)...)
+		return append(found, d.auditAll(state)...)
 	}
 	found = slices.Concat(found, d.signing.Found(), s.referee.blameDelay(more...))
 	chain, err := s.ledger.Read(ctx)
@@ -147,8 +147,8 @@ func (s *testCluster) setLeastFee(ctx context.Context, wei int64) error {
 
 // auditAll checks that each pod has the keys that it requested, and that there are no others. No pod
 // may have released its keys.
-func (d *depositors) auditAll(said nodeState) (found []string) {
-	found = append(d.signing.Found(), d.violations(said)...)
+func (d *depositors) auditAll(state nodeState) (found []string) {
+	found = append(d.signing.Found(), d.violations(state)...)
 	asked := 0
 	for _, one := range d.all {
 		asked += int(one.keys)
@@ -156,11 +156,11 @@ func (d *depositors) auditAll(said nodeState) (found []string) {
 			found = append(found, fmt.Sprintf("%s requested %d keys and has none: %v", one.name, one.keys, one.err))
 		}
 	}
-	if len(said.Keys) != asked || len(said.Deposits) != asked {
+	if len(state.Keys) != asked || len(state.Deposits) != asked {
 		found = append(found, fmt.Sprintf("pods requested %d keys, but there are %d keys and %d deposits",
-			asked, len(said.Keys), len(said.Deposits)))
+			asked, len(state.Keys), len(state.Deposits)))
 	}
-	for _, k := range said.Keys {
+	for _, k := range state.Keys {
 		if k.State != wire.KeyStateHeld {
 			found = append(found, fmt.Sprintf("%s is %s, not held", k.Pubkey, k.State))
 		}

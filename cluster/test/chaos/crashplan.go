@@ -32,22 +32,22 @@ type crash struct {
 	replaced bool
 	// resume is when an isolated leader continues: immediately, while it still considers itself the
 	// leader, or after another one was elected.
-	resume moment
+	resume crashMoment
 	// heal is when the leader is restarted, resumed or connected again.
-	heal moment
+	heal crashMoment
 }
 
-type moment string
+type crashMoment string
 
 const (
-	immediately     moment = "immediately"
-	afterElection   moment = "after an election"
-	afterAllocation moment = "after all have keys"
+	immediately     crashMoment = "immediately"
+	afterElection   crashMoment = "after an election"
+	afterAllocation crashMoment = "after all have keys"
 )
 
 // planCrashes returns each fault at each point in random order.
 func planCrashes(r *rand.Rand, points []failpoint.Name, faults []string) (list []crash) {
-	oneOf := func(moments ...moment) moment { return moments[r.IntN(len(moments))] }
+	oneOf := func(moments ...crashMoment) crashMoment { return moments[r.IntN(len(moments))] }
 	for _, point := range points {
 		for _, fault := range faults {
 			c := crash{

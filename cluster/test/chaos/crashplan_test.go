@@ -38,11 +38,11 @@ func TestEveryFaultIsTriedAtEveryPoint(t *testing.T) {
 // A paused or isolated leader continues only after another one has led.
 func TestMoments(t *testing.T) {
 	t.Parallel()
-	healed := map[string]map[moment]bool{}
-	wentOn := map[string]map[moment]bool{}
+	healed := map[string]map[crashMoment]bool{}
+	wentOn := map[string]map[crashMoment]bool{}
 	for _, fault := range crashFaults() {
-		healed[fault] = map[moment]bool{}
-		wentOn[fault] = map[moment]bool{}
+		healed[fault] = map[crashMoment]bool{}
+		wentOn[fault] = map[crashMoment]bool{}
 	}
 	for seed := range uint64(50) {
 		for _, c := range planned(seed) {
@@ -50,12 +50,12 @@ func TestMoments(t *testing.T) {
 			wentOn[c.fault][c.resume] = true
 		}
 	}
-	require.Equal(t, map[string]map[moment]bool{
+	require.Equal(t, map[string]map[crashMoment]bool{
 		crashKill:    {immediately: true, afterElection: true, afterAllocation: true},
 		crashPause:   {afterElection: true, afterAllocation: true},
 		crashIsolate: {afterElection: true, afterAllocation: true},
 	}, healed)
-	require.Equal(t, map[moment]bool{immediately: true, afterElection: true}, wentOn[crashIsolate])
+	require.Equal(t, map[crashMoment]bool{immediately: true, afterElection: true}, wentOn[crashIsolate])
 }
 
 func TestParseCrash(t *testing.T) {
@@ -78,23 +78,23 @@ func balanced() (nodeState, *depositors) {
 		{name: "a", keys: 1, got: []string{"k0"}},
 		{name: "b", keys: 2, got: []string{"k1", "k2"}},
 	}}
-	var said nodeState
+	var state nodeState
 	for _, one := range d.all {
 		for _, k := range one.got {
-			said.Deposits = append(said.Deposits, wire.Deposit{Pubkey: k})
-			said.Keys = append(said.Keys, wire.Key{Pubkey: k, State: wire.KeyStateHeld})
+			state.Deposits = append(state.Deposits, wire.Deposit{Pubkey: k})
+			state.Keys = append(state.Keys, wire.Key{Pubkey: k, State: wire.KeyStateHeld})
 		}
-		said.Allocations = append(said.Allocations, wire.Allocation{Pod: one.name, Keys: one.got})
+		state.Allocations = append(state.Allocations, wire.Allocation{Pod: one.name, Keys: one.got})
 	}
-	return said, d
+	return state, d
 }
 
 func TestAuditOfAllDepositors(t *testing.T) {
 	t.Parallel()
-	said, d := balanced()
-	require.Empty(t, d.auditAll(said))
+	state, d := balanced()
+	require.Empty(t, d.auditAll(state))
 	for name, c := range map[string]struct {
-		spoil func(said *nodeState, d *depositors)
+		spoil func(state *nodeState, d *depositors)
 		says  string
 	}{
 		"unanswered": {func(_ *nodeState, d *depositors) {
@@ -105,10 +105,10 @@ func TestAuditOfAllDepositors(t *testing.T) {
 		"other keys": {
 			func(_ *nodeState, d *depositors) { d.all[0].got = []string{"k1"} }, "a requested 1 keys and received [k1], the state has [k0]",
 		},
-		"keys for nobody": {func(said *nodeState, _ *depositors) {
-			said.Keys = append(said.Keys, wire.Key{Pubkey: "k3", State: wire.KeyStateHeld})
+		"keys for nobody": {func(state *nodeState, _ *depositors) {
+			state.Keys = append(state.Keys, wire.Key{Pubkey: "k3", State: wire.KeyStateHeld})
 		}, "pods requested 3 keys, but there are 4 keys"},
-		"not held": {func(said *nodeState, _ *depositors) { said.Keys[0].State = wire.KeyStateFree }, "k0 is free, not held"},
+		"not held": {func(state *nodeState, _ *depositors) { state.Keys[0].State = wire.KeyStateFree }, "k0 is free, not held"},
 		"two sign": {func(_ *nodeState, d *depositors) {
 			d.signing.Begin("a", "u", []string{"k0"}, 0)
 			d.signing.Begin("b", "v", []string{"k0"}, 0)
@@ -116,9 +116,9 @@ func TestAuditOfAllDepositors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			said, d := balanced()
-			c.spoil(&said, d)
-			require.Contains(t, fmt.Sprint(d.auditAll(said)), c.says)
+			state, d := balanced()
+			c.spoil(&state, d)
+			require.Contains(t, fmt.Sprint(d.auditAll(state)), c.says)
 		})
 	}
 }

@@ -96,9 +96,9 @@ func (d *depositors) allocate(ctx context.Context, one *depositor, first int) (g
 }
 
 // violations compares the received keys with the request and the state.
-func (d *depositors) violations(said nodeState) (found []string) {
+func (d *depositors) violations(state nodeState) (found []string) {
 	held := map[string][]string{}
-	for _, a := range said.Allocations {
+	for _, a := range state.Allocations {
 		held[a.Pod] = a.Keys
 	}
 	d.mu.Lock()

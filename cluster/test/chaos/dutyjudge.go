@@ -44,8 +44,8 @@ func (s span) String() string {
 	return s.since.UTC().Format(clockFormat) + " to " + s.until.UTC().Format(clockFormat)
 }
 
-// askedDuty is a request of a working pod to its proxy.
-type askedDuty struct {
+// dutyRequest is a request of a working pod to its proxy.
+type dutyRequest struct {
 	name   string
 	began  time.Time
 	took   time.Duration
@@ -54,7 +54,7 @@ type askedDuty struct {
 }
 
 // refused reports whether the answer was a refusal, which no stall explains.
-func (d askedDuty) refused() bool {
+func (d dutyRequest) refused() bool {
 	refusal, is := errors.AsType[*duties.Refused](d.err)
 	return is && refusal.Status < http.StatusInternalServerError
 }
@@ -64,11 +64,11 @@ type impairment struct {
 	span
 	name    string
 	members []int // none if the fault is outside the cluster
-	kind    kind
+	kind    faultKind
 }
 
-// slowSpell is a time in which all nodes were slow.
-type slowSpell struct {
+// slowPeriod is a time in which all nodes were slow.
+type slowPeriod struct {
 	span
 	leaders []string // in the order of their terms
 	// leaderless is how long no node answered as the leader.
@@ -78,20 +78,20 @@ type slowSpell struct {
 // dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of a working pod is signed
 // within dutyWindow.
 type dutyRecord struct {
-	nodes   int
-	machine *machine
+	nodes  int
+	stalls *stallMonitor
 
 	mu          sync.Mutex
-	duties      []askedDuty
+	duties      []dutyRequest
 	impairments []impairment
-	spells      []slowSpell
+	slowPeriods []slowPeriod
 	// tolerable has the times in which a fault of all members is mild enough that they must sign.
 	tolerable      []span
 	alarms         []alarm
 	attentionLists int // that were read
 }
 
-func (r *dutyRecord) add(d askedDuty) {
+func (r *dutyRecord) add(d dutyRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.duties = append(r.duties, d)
@@ -109,10 +109,10 @@ func (r *dutyRecord) addTolerable(s span) {
 	r.tolerable = append(r.tolerable, s)
 }
 
-func (r *dutyRecord) addSpell(s slowSpell) {
+func (r *dutyRecord) addSlowPeriod(s slowPeriod) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.spells = append(r.spells, s)
+	r.slowPeriods = append(r.slowPeriods, s)
 }
 
 // dutyVerdict is the result of a run.
@@ -121,10 +121,10 @@ type dutyVerdict struct {
 	duringFaults  int // of the judged duties
 	noMajority    int
 	// excused has the duties that were missed while the machine stalled. They are not judged.
-	excused    []string
-	slowest    askedDuty // of the judged duties that were signed
-	spells     int       // that were judged
-	violations []string
+	excused     []string
+	slowest     dutyRequest // of the judged duties that were signed
+	slowPeriods int         // that were judged
+	violations  []string
 	// doubts say why the run proves too little.
 	doubts []string
 }
@@ -134,7 +134,7 @@ func (r *dutyRecord) judge() dutyVerdict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := dutyVerdict{asked: len(r.duties), violations: r.falseAlarms()}
-	slices.SortFunc(r.duties, func(a, b askedDuty) int { return a.began.Compare(b.began) })
+	slices.SortFunc(r.duties, func(a, b dutyRequest) int { return a.began.Compare(b.began) })
 	for _, d := range r.duties {
 		r.judgeDuty(d, &v)
 	}
@@ -146,12 +146,12 @@ func (r *dutyRecord) judge() dutyVerdict {
 		v.doubts = append(v.doubts, fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
 			len(v.excused), v.asked))
 	}
-	for _, s := range r.spells {
+	for _, s := range r.slowPeriods {
 		// The spell itself is one of the active faults.
-		if active, _ := r.activeIn(s.span); len(active) > 1 || r.machine.stalledIn(s.span) >= stallLimit {
+		if active, _ := r.activeIn(s.span); len(active) > 1 || r.stalls.stalledIn(s.span) >= stallLimit {
 			continue
 		}
-		v.spells++
+		v.slowPeriods++
 		if s.leaderless > s.until.Sub(s.since)*2/3 {
 			v.violations = append(v.violations,
 				fmt.Sprintf("no leader for %s while all nodes were slow, from %s", s.leaderless.Round(time.Millisecond), s.span))
@@ -164,7 +164,7 @@ func (r *dutyRecord) judge() dutyVerdict {
 	return v
 }
 
-func (r *dutyRecord) judgeDuty(d askedDuty, v *dutyVerdict) {
+func (r *dutyRecord) judgeDuty(d dutyRequest, v *dutyVerdict) {
 	window := span{d.began, d.began.Add(dutyWindow)}
 	active, unhealthy := r.activeIn(window)
 	tolerable := len(active) == 1 && slices.ContainsFunc(r.tolerable, func(s span) bool { return s.overlap(window) == dutyWindow })
@@ -173,7 +173,7 @@ func (r *dutyRecord) judgeDuty(d askedDuty, v *dutyVerdict) {
 		return
 	}
 	if d.err != nil || d.took > dutyWindow {
-		stalled := r.machine.stalledIn(span{d.began.Add(-stallEcho), window.until})
+		stalled := r.stalls.stalledIn(span{d.began.Add(-stallEcho), window.until})
 		if stalled >= stallLimit && !d.refused() {
 			v.excused = append(v.excused, d.describe(active, stalled))
 			return
@@ -207,7 +207,7 @@ func (r *dutyRecord) activeIn(s span) (active []string, unhealthy int) {
 	return active, len(members)
 }
 
-func (d askedDuty) describe(active []string, stalled time.Duration) string {
+func (d dutyRequest) describe(active []string, stalled time.Duration) string {
 	answer := "a signature"
 	if d.err != nil {
 		answer = strings.Join(strings.Fields(d.err.Error()), " ")
@@ -225,6 +225,6 @@ func (v dutyVerdict) figures() string {
 		"  leadership judged in %d periods in which all nodes were slow\n"+
 		"  not judged: %d duties without a healthy majority, %d that were missed while the machine stalled",
 		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond), v.slowest.began.UTC().Format(clockFormat),
-		v.spells, v.noMajority, len(v.excused))
-	return strings.Join(append([]string{text}, summary(v.excused)...), "\n    ")
+		v.slowPeriods, v.noMajority, len(v.excused))
+	return strings.Join(append([]string{text}, limitViolations(v.excused)...), "\n    ")
 }

@@ -25,7 +25,7 @@ func during(since, until float64, members ...int) impairment {
 
 // quietRecord has nine signed duties, long before all faults.
 func quietRecord(nodes int) *dutyRecord {
-	return &dutyRecord{nodes: nodes, machine: &machine{}, duties: slices.Repeat([]askedDuty{{began: second(0), took: time.Millisecond}}, 9)}
+	return &dutyRecord{nodes: nodes, stalls: &stallMonitor{}, duties: slices.Repeat([]dutyRequest{{began: second(0), took: time.Millisecond}}, 9)}
 }
 
 func TestWhichMissedDutiesAreViolations(t *testing.T) {
@@ -53,8 +53,8 @@ func TestWhichMissedDutiesAreViolations(t *testing.T) {
 			t.Parallel()
 			r := quietRecord(c.nodes)
 			r.impairments = c.faults
-			r.machine.stalls = c.stalls
-			r.add(askedDuty{began: second(10), took: dutyWindow, err: errNoSigner})
+			r.stalls.stalls = c.stalls
+			r.add(dutyRequest{began: second(10), took: dutyWindow, err: errNoSigner})
 			v := r.judge()
 			require.Len(t, v.violations, c.violations)
 			require.Len(t, v.excused, c.excused)
@@ -68,7 +68,7 @@ func TestViolationNamesTimeNodeFaultAndAnswer(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
 	r.addImpairment(during(9, 15, 1))
-	r.add(askedDuty{name: "block of slot 7", began: second(10), took: dutyWindow, leader: 1, err: errNoSigner})
+	r.add(dutyRequest{name: "block of slot 7", began: second(10), took: dutyWindow, leader: 1, err: errNoSigner})
 	require.Equal(t, []string{"missed duty at 12:00:10.000: block of slot 7; last leader n2; " +
 		"faults: #1 a fault (12:00:09.000 to 12:00:15.000); machine stalled for 0s; " +
 		"after 2.5s the proxy answered: 500: no signer answered"}, r.judge().violations)
@@ -77,9 +77,9 @@ func TestViolationNamesTimeNodeFaultAndAnswer(t *testing.T) {
 func TestLateSignatureIsViolation(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
-	r.add(askedDuty{began: second(10), took: dutyWindow})
+	r.add(dutyRequest{began: second(10), took: dutyWindow})
 	require.Empty(t, r.judge().violations)
-	r.add(askedDuty{began: second(20), took: dutyWindow + time.Millisecond})
+	r.add(dutyRequest{began: second(20), took: dutyWindow + time.Millisecond})
 	v := r.judge()
 	require.Len(t, v.violations, 1)
 	require.Contains(t, v.figures(), "11 of 11 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
@@ -91,10 +91,10 @@ func TestRunThatJudgesTooFewDutiesHasNoVerdict(t *testing.T) {
 	r := quietRecord(3)
 	r.addImpairment(during(5, 20, 0, 1))
 	for range 9 * (leastJudged - 1) {
-		r.add(askedDuty{began: second(10)})
+		r.add(dutyRequest{began: second(10)})
 	}
 	require.Empty(t, r.judge().doubts)
-	r.add(askedDuty{began: second(10)})
+	r.add(dutyRequest{began: second(10)})
 	require.Len(t, r.judge().doubts, 1)
 	require.Contains(t, r.judge().doubts[0], "only 9 of 37 duties")
 	require.Empty(t, r.judge().violations)
@@ -103,12 +103,12 @@ func TestRunThatJudgesTooFewDutiesHasNoVerdict(t *testing.T) {
 func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
-	r.machine.addStall(span{second(5), second(20)})
-	r.add(askedDuty{began: second(10), err: &duties.Refused{Status: http.StatusInternalServerError}})
+	r.stalls.addStall(span{second(5), second(20)})
+	r.add(dutyRequest{began: second(10), err: &duties.Refused{Status: http.StatusInternalServerError}})
 	require.Empty(t, r.judge().violations)
-	r.add(askedDuty{began: second(11), err: &duties.Refused{Status: http.StatusPreconditionFailed}})
+	r.add(dutyRequest{began: second(11), err: &duties.Refused{Status: http.StatusPreconditionFailed}})
 	require.Len(t, r.judge().violations, 1)
-	r.add(askedDuty{began: second(12), err: errNoSigner})
+	r.add(dutyRequest{began: second(12), err: errNoSigner})
 	require.Contains(t, r.judge().doubts, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
@@ -116,11 +116,11 @@ func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
 	r.addImpairment(during(10, 21, 0, 1, 2))
-	r.addSpell(slowSpell{span{second(10), second(20)}, []string{"n1", "n2", "n3"}, time.Second})
+	r.addSlowPeriod(slowPeriod{span{second(10), second(20)}, []string{"n1", "n2", "n3"}, time.Second})
 	require.Empty(t, r.judge().violations)
-	r.spells[0].leaders = append(r.spells[0].leaders, "n1")
+	r.slowPeriods[0].leaders = append(r.slowPeriods[0].leaders, "n1")
 	require.Len(t, r.judge().violations, 1)
-	r.spells[0].leaderless = 8 * time.Second
+	r.slowPeriods[0].leaderless = 8 * time.Second
 	require.Len(t, r.judge().violations, 2)
 	r.addImpairment(during(5, 11, 0))
 	require.Empty(t, r.judge().violations, "another fault can explain it")
@@ -131,10 +131,10 @@ func TestDutiesAreJudgedWhileAFaultOfAllNodesIsTolerable(t *testing.T) {
 	r := quietRecord(3)
 	r.addImpairment(during(5, 25, 0, 1, 2))
 	r.addTolerable(span{second(10), second(20)})
-	r.add(askedDuty{began: second(9.9), err: errNoSigner})
-	r.add(askedDuty{began: second(17.6), err: errNoSigner})
+	r.add(dutyRequest{began: second(9.9), err: errNoSigner})
+	r.add(dutyRequest{began: second(17.6), err: errNoSigner})
 	require.Empty(t, r.judge().violations)
-	r.add(askedDuty{began: second(10), err: errNoSigner})
+	r.add(dutyRequest{began: second(10), err: errNoSigner})
 	require.Len(t, r.judge().violations, 1)
 	r.addImpairment(during(3, 11, 1))
 	require.Empty(t, r.judge().violations, "another fault can explain it")

@@ -33,5 +33,5 @@ func (s *testCluster) earlyElections() (count int, needless []string) {
 			}
 		}
 	}
-	return count, summary(needless)
+	return count, limitViolations(needless)
 }

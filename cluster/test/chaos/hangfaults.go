@@ -115,19 +115,19 @@ func (s *testCluster) slowAll(name string, each []faults.Fault) faults.Fault {
 			return nil, err
 		}
 		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
-		spell := make(chan slowSpell)
-		go func() { spell <- s.watchLeaders(watching) }()
+		period := make(chan slowPeriod)
+		go func() { period <- s.watchLeaders(watching) }()
 		return func(ctx context.Context) error {
 			stop()
-			s.duties.addSpell(<-spell)
+			s.duties.addSlowPeriod(<-period)
 			return healAll(ctx)
 		}, nil
 	})
 }
 
 // watchLeaders records the leader of each term that it sees, until the context ends.
-func (s *testCluster) watchLeaders(ctx context.Context) (spell slowSpell) {
-	spell.since = time.Now()
+func (s *testCluster) watchLeaders(ctx context.Context) (period slowPeriod) {
+	period.since = time.Now()
 	var term int64
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -138,13 +138,13 @@ func (s *testCluster) watchLeaders(ctx context.Context) (spell slowSpell) {
 			led = led || leads
 			if leads && c.Term > term {
 				term = c.Term
-				spell.leaders = append(spell.leaders, fmt.Sprintf("%s in term %d", faults.NodeName(i), term))
+				period.leaders = append(period.leaders, fmt.Sprintf("%s in term %d", faults.NodeName(i), term))
 			}
 		}
 		if sleep.For(ctx, watchGap) == nil && !led {
-			spell.leaderless += time.Since(began)
+			period.leaderless += time.Since(began)
 		}
 	}
-	spell.until = time.Now()
-	return spell
+	period.until = time.Now()
+	return period
 }

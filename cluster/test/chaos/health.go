@@ -12,7 +12,7 @@ import (
 // healthTime is the limit after the last fault was healed.
 const healthTime = 90 * time.Second
 
-var errUnhealthy = overdue("the cluster does not recover")
+var errUnhealthy = overdueError("the cluster does not recover")
 
 func (s *testCluster) ready(ctx context.Context, member int) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -24,6 +24,7 @@ const (
 	drainTime = 500 * time.Millisecond
 )
 
+// injector injects the faults of a plan into a cluster, and heals them.
 type injector struct {
 	cluster *testCluster
 	seen    *observations
@@ -96,7 +97,7 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 		t.log("#%d %s: skipped, the members have other faults", s.number, s.kind.name)
 		return
 	}
-	fault := s.kind.make(t.cluster, member, rand.New(rand.NewPCG(s.draw, 0))) //nolint:gosec // not a secret
+	fault := s.kind.make(t.cluster, member, rand.New(rand.NewPCG(s.seed, 0))) //nolint:gosec // not a secret
 	began := time.Now()
 	t.injectAndHeal(ctx, s, member, fault)
 	if record := t.cluster.duties; record != nil {
@@ -112,7 +113,7 @@ func (t *injector) awaitRecovery(ctx context.Context, s plannedFault, members []
 	for _, member := range members {
 		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return t.cluster.ready(ctx, member) })
 		if errors.Is(err, errUnhealthy) {
-			t.fail(s, overdue(fmt.Sprintf("%s is not ready %s after the fault", faults.NodeName(member), healthTime)))
+			t.fail(s, overdueError(fmt.Sprintf("%s is not ready %s after the fault", faults.NodeName(member), healthTime)))
 		}
 	}
 }
@@ -127,7 +128,7 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 		defer t.mu.Unlock()
 		t.done = append(t.done, injectedFault{leaderKilled, began, time.Now()})
 	}()
-	if s.duration == 0 { // The fault ends by itself.
+	if s.duration == 0 { // The fault ends automatically.
 		t.log("#%d %s", s.number, fault.Name())
 	} else {
 		t.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
@@ -231,4 +232,4 @@ func (t *injector) hasFault(member int) bool {
 	return t.busy[member]
 }
 
-var errNotBack = overdue("the node does not become a voter again")
+var errNotBack = overdueError("the node does not become a voter again")

@@ -24,7 +24,8 @@ const (
 	place                 // the member that reaches a failpoint
 )
 
-type kind struct {
+// faultKind describes one kind of fault that a plan can contain.
+type faultKind struct {
 	name   string
 	weight int
 	scope  scope
@@ -40,26 +41,26 @@ type kind struct {
 	make func(s *testCluster, member int, r *rand.Rand) faults.Fault
 }
 
-// fixed is for faults without random details.
-func fixed(fault func(s faults.Cluster, member int) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
+// fixedFault is for faults without random details.
+func fixedFault(fault func(s faults.Cluster, member int) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, _ *rand.Rand) faults.Fault { return fault(s.Cluster, member) }
 }
 
-// random is for faults with random details.
-func random(fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
+// randomFault is for faults with random details.
+func randomFault(fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, r *rand.Rand) faults.Fault { return fault(s.Cluster, member, r) }
 }
 
 // kinds returns the faults of the phases faults and restores. The weights let the test detect each of the broken builds soon: most bugs
 // need a leader that was paused.
-func kinds() []kind {
+func kinds() []faultKind {
 	const (
 		ms  = time.Millisecond
 		sec = time.Second
 	)
-	return []kind{
-		{name: "kill", weight: 10, scope: process, shortest: 100 * ms, longest: 5 * sec, leaders: 5, make: fixed(faults.Cluster.Kill)},
-		{name: "short-pause", weight: 6, scope: process, shortest: 50 * ms, longest: 400 * ms, leaders: 7, make: fixed(faults.Cluster.Pause)},
+	return []faultKind{
+		{name: "kill", weight: 10, scope: process, shortest: 100 * ms, longest: 5 * sec, leaders: 5, make: fixedFault(faults.Cluster.Kill)},
+		{name: "short-pause", weight: 6, scope: process, shortest: 50 * ms, longest: 400 * ms, leaders: 7, make: fixedFault(faults.Cluster.Pause)},
 		{name: "pause", weight: 20, scope: process, shortest: 1500 * ms, longest: 5 * sec, leaders: 9, make: (*testCluster).pauseUnderLoad},
 		{name: "terminate", weight: 6, scope: process, shortest: 500 * ms, longest: 3 * sec, leaders: 7, make: (*testCluster).terminateNode},
 		{name: "empty-disk", weight: 3, scope: disk, shortest: 500 * ms, longest: 4 * sec, leaders: 3, make: (*testCluster).replaceDisk},
@@ -70,21 +71,21 @@ func kinds() []kind {
 		},
 		{name: "transfer", weight: 6, scope: outside, shortest: 0, longest: 0, make: (*testCluster).transferLeadership},
 		{name: "rolling-restart", weight: 2, scope: everyone, shortest: 0, longest: 0, make: (*testCluster).rollingRestart},
-		{name: "isolate", weight: 8, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 6, make: fixed(faults.Cluster.Isolate)},
+		{name: "isolate", weight: 8, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 6, make: fixedFault(faults.Cluster.Isolate)},
 		{
 			name: "block-incoming", weight: 5, scope: links, shortest: 500 * ms, longest: 5 * sec, leaders: 6,
-			make: fixed(faults.Cluster.BlockIncoming),
+			make: fixedFault(faults.Cluster.BlockIncoming),
 		},
 		{
 			name: "block-outgoing", weight: 5, scope: links, shortest: 500 * ms, longest: 5 * sec, leaders: 6,
-			make: fixed(faults.Cluster.BlockOutgoing),
+			make: fixedFault(faults.Cluster.BlockOutgoing),
 		},
 		{
 			name: "disconnect-pair", weight: 4, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 5,
-			make: random(faults.Cluster.Disconnect),
+			make: randomFault(faults.Cluster.Disconnect),
 		},
-		{name: "refuse", weight: 8, scope: links, shortest: 50 * ms, longest: 2 * sec, leaders: 9, make: random(faults.Cluster.Refuse)},
-		{name: "delay", weight: 6, scope: links, shortest: 1 * sec, longest: 8 * sec, leaders: 5, make: random(faults.Cluster.Delay)},
+		{name: "refuse", weight: 8, scope: links, shortest: 50 * ms, longest: 2 * sec, leaders: 9, make: randomFault(faults.Cluster.Refuse)},
+		{name: "delay", weight: 6, scope: links, shortest: 1 * sec, longest: 8 * sec, leaders: 5, make: randomFault(faults.Cluster.Delay)},
 		{name: "pause-chain", weight: 3, scope: outside, shortest: 2 * sec, longest: 10 * sec, make: (*testCluster).pauseChain},
 		{
 			name: "pause-apiserver", weight: 3, scope: outside, shortest: 2 * sec, longest: 10 * sec, clouds: true,
@@ -105,16 +106,16 @@ func kinds() []kind {
 
 // dutyKinds returns the faults of the phase duties. Those that make something hang last longer than a duty may take. Of the
 // other phases' faults it omits those that need the slow clock or another kind of disk, or that select their member themselves.
-func dutyKinds() []kind {
+func dutyKinds() []faultKind {
 	const sec = time.Second
-	list := []kind{
+	list := []faultKind{
 		{name: "frozen-disk", weight: 10, scope: process, loops: true, make: (*testCluster).freezeDisk},
 		{name: "slow-disk", weight: 6, scope: process, loops: true, make: (*testCluster).slowDisk},
 		{name: "hung-log", weight: 6, scope: process, make: (*testCluster).hangLog},
-		{name: "frozen-process", weight: 6, scope: process, make: fixed(faults.Cluster.Pause)},
+		{name: "frozen-process", weight: 6, scope: process, make: fixedFault(faults.Cluster.Pause)},
 		{name: "starve", weight: 6, scope: process, lingers: 2 * sec, make: (*testCluster).starve},
-		{name: "lose-packets", weight: 6, scope: links, make: random(faults.Cluster.LosePackets)},
-		{name: "firewall", weight: 8, scope: links, make: fixed(faults.Cluster.Firewall)},
+		{name: "lose-packets", weight: 6, scope: links, make: randomFault(faults.Cluster.LosePackets)},
+		{name: "firewall", weight: 8, scope: links, make: fixedFault(faults.Cluster.Firewall)},
 		{name: "lose-large-packets", weight: 8, scope: links, make: (*testCluster).loseLargePackets},
 		{name: "wrong-answers", weight: 8, scope: process, make: (*testCluster).answerWrongly},
 		{name: "clock-jump", weight: 6, scope: process, make: (*testCluster).jumpClock},
@@ -125,12 +126,12 @@ func dutyKinds() []kind {
 		list[i].leaders = 7
 	}
 	list = append(list,
-		kind{
+		faultKind{
 			name: "slow-election", weight: 4, scope: everyone, shortest: 10 * sec, longest: 12 * sec, leaders: 10,
 			make: (*testCluster).slowElection,
 		},
-		kind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks},
-		kind{
+		faultKind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks},
+		faultKind{
 			name: "starve-all", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, lingers: 2 * sec,
 			make: (*testCluster).starveAll,
 		})
@@ -169,16 +170,16 @@ func checkKinds(names string) error {
 }
 
 // kinds returns the faults of the current phase that --only selects.
-func (p program) kinds() []kind {
+func (p program) kinds() []faultKind {
 	list := kinds()
 	if p.phase == phaseDuties {
 		list = dutyKinds()
 	}
-	return slices.DeleteFunc(list, func(k kind) bool { return p.only != "" && !slices.Contains(strings.Split(p.only, ","), k.name) })
+	return slices.DeleteFunc(list, func(k faultKind) bool { return p.only != "" && !slices.Contains(strings.Split(p.only, ","), k.name) })
 }
 
-// lacks returns what is missing for a fault, or an empty text.
-func (p program) lacks(k kind) string {
+// missingRequirement returns what is missing for a fault, or an empty text.
+func (p program) missingRequirement(k faultKind) string {
 	switch {
 	case k.clouds && p.kubernetes == "":
 		return "--kubernetes"
@@ -190,11 +191,11 @@ func (p program) lacks(k kind) string {
 	return ""
 }
 
-// leftOut describes the faults that cannot be injected here.
-func (p program) leftOut() string {
+// describeSkippedFaults describes the faults that cannot be injected here.
+func (p program) describeSkippedFaults() string {
 	var list []string
 	for _, k := range p.kinds() {
-		if missing := p.lacks(k); missing != "" {
+		if missing := p.missingRequirement(k); missing != "" {
 			list = append(list, fmt.Sprintf("%s (needs %s)", k.name, missing))
 		}
 	}
@@ -202,13 +203,13 @@ func (p program) leftOut() string {
 }
 
 // needsNoProcess reports whether the fault needs no exclusive process, or selects it later.
-func (k kind) needsNoProcess() bool {
+func (k faultKind) needsNoProcess() bool {
 	return k.scope == links || k.scope == place || k.scope == outside
 }
 
 // members returns the members that a fault for this member makes unhealthy. A fault of the link between two members counts
 // against one of them, because the others still reach each other.
-func (k kind) members(member, count int) (list []int) {
+func (k faultKind) members(member, count int) (list []int) {
 	for i := range count {
 		isTarget := k.scope != outside && i == member
 		if k.scope == everyone || isTarget {

@@ -67,7 +67,7 @@ func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {
 	}
 	for i := range logs {
 		if i != whole {
-			found = append(found, logs[whole].differs(logs[i], applied)...)
+			found = append(found, logs[whole].firstDifference(logs[i], applied)...)
 		}
 	}
 	r = &replay{log: logs[whole], machine: fsm.New()}
@@ -77,8 +77,8 @@ func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {
 	return r, found
 }
 
-// differs returns the first difference of two logs up to the applied entry.
-func (l *diskLog) differs(other *diskLog, applied uint64) []string {
+// firstDifference returns the first difference of two logs up to the applied entry.
+func (l *diskLog) firstDifference(other *diskLog, applied uint64) []string {
 	var a, b raft.Log
 	for index := max(l.first, other.first); index <= min(l.last, other.last, applied); index++ {
 		if err := errors.Join(l.store.GetLog(index, &a), other.store.GetLog(index, &b)); err != nil {
@@ -92,6 +92,7 @@ func (l *diskLog) differs(other *diskLog, applied uint64) []string {
 	return nil
 }
 
+// replay applies the log of a stopped node to a new state machine.
 type replay struct {
 	log     *diskLog
 	machine *fsm.StateMachine
@@ -127,19 +128,19 @@ func (r *replay) note(entry []byte, results []fsm.Result) {
 	var batch fsmpb.Batch
 	_ = proto.Unmarshal(entry, &batch) // valid: it was applied
 	for i, c := range batch.GetCommands() {
-		no := results[i].Refusal
-		if no != nil && no.Code == fsm.StaleSession {
+		refusal := results[i].Refusal
+		if refusal != nil && refusal.Code == fsm.StaleSession {
 			r.late++
 		}
-		if mark := c.GetCheckpoint().GetConfirmed(); mark != nil && no == nil {
+		if mark := c.GetCheckpoint().GetConfirmed(); mark != nil && refusal == nil {
 			r.confirmed = mark.GetIndex()
 		}
 	}
 }
 
-// disagrees compares the replayed state with the nodes' state.
-func disagrees(view *fsm.View, said nodeState) (found []string) {
-	for _, k := range said.Keys {
+// replayDifferences compares the replayed state with the nodes' state.
+func replayDifferences(view *fsm.View, state nodeState) (found []string) {
+	for _, k := range state.Keys {
 		row := view.Key(common.FromHex(k.Pubkey))
 		//nolint:gosec // small
 		if row == nil || k.State != keyStateOf(row) || k.Fence != int64(row.GetFence()) || k.Holder.PodUID != row.GetHolder().GetUid() {
@@ -147,7 +148,7 @@ func disagrees(view *fsm.View, said nodeState) (found []string) {
 				k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
 		}
 	}
-	for _, a := range said.Allocations {
+	for _, a := range state.Allocations {
 		row := view.Allocation(a.Namespace, a.Pod)
 		if row.GetPod().GetUid() != a.PodUID || int64(row.GetFence()) != a.Fence || len(row.GetKeys()) != len(a.Keys) { //nolint:gosec // small
 			found = append(found, fmt.Sprintf("the nodes have %s (%s) at fence %d, the replayed log has %v", a.Pod, a.PodUID, a.Fence, row))
@@ -161,11 +162,11 @@ func disagrees(view *fsm.View, said nodeState) (found []string) {
 	for range view.Deposits(nil) {
 		deposits++
 	}
-	if keys != len(said.Keys) || deposits != len(said.Deposits) {
+	if keys != len(state.Keys) || deposits != len(state.Deposits) {
 		found = append(found, fmt.Sprintf("the nodes have %d keys and %d deposits, the replayed log has %d and %d",
-			len(said.Keys), len(said.Deposits), keys, deposits))
+			len(state.Keys), len(state.Deposits), keys, deposits))
 	}
-	return summary(found)
+	return limitViolations(found)
 }
 
 // appliedByAll returns the last index that all nodes have applied.
@@ -202,11 +203,11 @@ func (s *testCluster) loggedErrors() (found []string) {
 			}
 		}
 	}
-	return summary(found)
+	return limitViolations(found)
 }
 
-// summary limits the number of violations of one kind.
-func summary(found []string) []string {
+// limitViolations limits the number of violations of one kind.
+func limitViolations(found []string) []string {
 	const most = 6
 	if len(found) > most {
 		found = append(found[:most:most], fmt.Sprintf("and %d more of this kind", len(found)-most))

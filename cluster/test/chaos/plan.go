@@ -17,18 +17,18 @@ const (
 
 type plannedFault struct {
 	number   int // from 1
-	kind     kind
+	kind     faultKind
 	at       time.Duration // since the start of the plan
 	duration time.Duration
 	leader   bool   // affects the leader at that time
 	member   int    // else this member, from 0, or the next one if it has a fault already
-	draw     uint64 // seed of its details
+	seed     uint64 // seed of its details
 }
 
 // plan draws faults as a Poisson process, so that some overlap.
-func plan(p program, kinds []kind) []plannedFault {
+func plan(p program, kinds []faultKind) []plannedFault {
 	r := rand.New(rand.NewPCG(p.seed, 1)) //nolint:gosec // not a secret
-	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return p.lacks(k) != "" })
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k faultKind) bool { return p.missingRequirement(k) != "" })
 	weight := 0
 	for _, k := range kinds {
 		weight += k.weight
@@ -60,7 +60,7 @@ func plan(p program, kinds []kind) []plannedFault {
 // planMinority delays each fault until only a minority of the members has one, so that most duties can be judged. A fault of
 // all members overlaps with no other. No two faults begin within the window of one duty: no timeout is short enough to replace
 // one leader after another in that time.
-func planMinority(p program, r *rand.Rand, kinds []kind, weight int) (list []plannedFault) {
+func planMinority(p program, r *rand.Rand, kinds []faultKind, weight int) (list []plannedFault) {
 	// Each member of the minority has an entry: the time at which it has recovered from its last fault.
 	free := make([]time.Duration, minority(p.nodes))
 	for earliest := time.Duration(0); ; {
@@ -90,14 +90,14 @@ func planMinority(p program, r *rand.Rand, kinds []kind, weight int) (list []pla
 	}
 }
 
-func drawFault(r *rand.Rand, k kind, nodes int) plannedFault {
-	s := plannedFault{kind: k, member: r.IntN(nodes), draw: r.Uint64()}
+func drawFault(r *rand.Rand, k faultKind, nodes int) plannedFault {
+	s := plannedFault{kind: k, member: r.IntN(nodes), seed: r.Uint64()}
 	s.duration = k.shortest + time.Duration(r.Int64N(int64(k.longest-k.shortest)+1))
 	s.leader = r.IntN(10) < k.leaders
 	return s
 }
 
-func pick(kinds []kind, at int) kind {
+func pick(kinds []faultKind, at int) faultKind {
 	for _, k := range kinds {
 		at -= k.weight
 		if at < 0 {

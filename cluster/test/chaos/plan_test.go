@@ -11,8 +11,8 @@ func someProgram() program {
 	return program{nodes: 3, duration: 10 * time.Minute, gap: 2 * time.Second, seed: 7, disks: true, kubernetes: "script"}
 }
 
-// story returns the comparable parts of a plan.
-func story(plan []plannedFault) (list []string) {
+// comparablePlan returns the comparable parts of a plan.
+func comparablePlan(plan []plannedFault) (list []string) {
 	for _, s := range plan {
 		list = append(list, s.String())
 	}
@@ -23,10 +23,10 @@ func TestSameSeedSamePlan(t *testing.T) {
 	t.Parallel()
 	p := someProgram()
 	again := plan(p, kinds())
-	require.Equal(t, story(plan(p, kinds())), story(again))
+	require.Equal(t, comparablePlan(plan(p, kinds())), comparablePlan(again))
 	q := p
 	q.seed++
-	require.NotEqual(t, story(plan(p, kinds())), story(plan(q, kinds())))
+	require.NotEqual(t, comparablePlan(plan(p, kinds())), comparablePlan(plan(q, kinds())))
 }
 
 func TestPlan(t *testing.T) {
@@ -164,9 +164,9 @@ func TestFaultsThatNeedRootAreLeftOutAndNamed(t *testing.T) {
 	t.Parallel()
 	p := someProgram()
 	p.phase = phaseDuties
-	require.Equal(t, "none", p.leftOut())
+	require.Equal(t, "none", p.describeSkippedFaults())
 	p.disks = false
-	require.Equal(t, "frozen-disk (needs root on Linux), slow-disk (needs root on Linux)", p.leftOut())
+	require.Equal(t, "frozen-disk (needs root on Linux), slow-disk (needs root on Linux)", p.describeSkippedFaults())
 	for _, s := range plan(p, p.kinds()) {
 		require.False(t, s.kind.loops, "%s", s)
 	}

@@ -24,10 +24,10 @@ const (
 	transferTime  = 5 * time.Second
 )
 
-var errNotTransferred = overdue("leadership was not transferred")
+var errNotTransferred = overdueError("leadership was not transferred")
 
-// nothingDone heals a fault that was not injected.
-func nothingDone(context.Context) error { return nil }
+// healNothing heals a fault that was not injected.
+func healNothing(context.Context) error { return nil }
 
 // holdAt waits until a process is held at a failpoint, and reserves its member. ok is false if there is
 // none, or if it has another fault. The caller must release the point.
@@ -56,7 +56,7 @@ func (s *testCluster) awaitHeld(ctx context.Context, point failpoint.Name, limit
 	return member, true, err
 }
 
-var errPointNotReached = overdue("no process reached the failpoint")
+var errPointNotReached = overdueError("no process reached the failpoint")
 
 // find returns the first matching member, or -1.
 func (s *testCluster) find(is func(member int) bool) int {
@@ -78,7 +78,7 @@ func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 		func(ctx context.Context) (func(context.Context) error, error) {
 			member, ok, err := s.holdAt(ctx, point)
 			if !ok || err != nil {
-				return nothingDone, err
+				return healNothing, err
 			}
 			heal, err := s.crashFault(how, member).Inject(ctx)
 			if err == nil && how == crashPause { // it continues after it is resumed
@@ -111,12 +111,12 @@ func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 	return faults.New("propose commands of an earlier session", func(ctx context.Context) (func(context.Context) error, error) {
 		// A second fault of this kind would release the commands that the first one holds.
 		if !s.proposingLate.TryLock() {
-			return nothingDone, nil
+			return healNothing, nil
 		}
 		defer s.proposingLate.Unlock()
 		member, ok, err := s.holdAt(ctx, node.PointEnqueue)
 		if !ok || err != nil {
-			return nothingDone, err
+			return healNothing, err
 		}
 		defer s.unreserve(member)
 		// A leadership transfer would wait: its audit record comes after the held commands.
@@ -134,7 +134,7 @@ func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 				return s.leads(ctx, member)
 			})
 		}
-		return nothingDone, s.Points.Release(node.PointEnqueue)
+		return healNothing, s.Points.Release(node.PointEnqueue)
 	})
 }
 
@@ -151,7 +151,7 @@ func (s *testCluster) anotherLeads(ctx context.Context, member int) bool {
 func (s *testCluster) transferLeadership(member int, _ *rand.Rand) faults.Fault {
 	return faults.New("transfer leadership to "+faults.NodeName(member), func(ctx context.Context) (func(context.Context) error, error) {
 		s.transferTo(ctx, member)
-		return nothingDone, nil
+		return healNothing, nil
 	})
 }
 

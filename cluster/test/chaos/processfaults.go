@@ -109,7 +109,7 @@ func (s *testCluster) terminate(ctx context.Context, member int) error {
 	return errors.Join(errHangs, s.Nodes.Signal(member, syscall.SIGQUIT), s.Nodes.AwaitEnd(ctx, member))
 }
 
-var errHangs = overdue(fmt.Sprintf("shutdown took more than %v: see the stacks in the log", stopTime))
+var errHangs = overdueError(fmt.Sprintf("shutdown took more than %v: see the stacks in the log", stopTime))
 
 // replaceDisk restarts a member with an empty disk and a new ID.
 func (s *testCluster) replaceDisk(member int, _ *rand.Rand) faults.Fault {
@@ -128,7 +128,7 @@ func (s *testCluster) healToVoter(member int, f faults.Fault) faults.Fault {
 	return faults.New(f.Name(), func(ctx context.Context) (func(context.Context) error, error) {
 		undo, err := f.Inject(ctx)
 		if errors.Is(err, faults.ErrNothingToDamage) {
-			return nothingDone, nil // the node was restarted
+			return healNothing, nil // the node was restarted
 		}
 		if err != nil {
 			return nil, err
@@ -156,7 +156,7 @@ func (s *testCluster) rollingRestart(_ int, _ *rand.Rand) faults.Fault {
 			// Without this wait, the cluster would lose its quorum. Cut links can prevent readiness.
 			_ = await.For(ctx, backTime/6, errNotBack, func() bool { return s.ready(ctx, i) })
 		}
-		return nothingDone, nil
+		return healNothing, nil
 	})
 }
 

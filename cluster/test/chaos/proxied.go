@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	errNoProxy     = overdue("a signer proxy does not start")
-	errNotWorking  = overdue("a pod with a signer proxy gets no keys or no first signatures")
+	errNoProxy     = overdueError("a signer proxy does not start")
+	errNotWorking  = overdueError("a pod with a signer proxy gets no keys or no first signatures")
 	proxyListening = regexp.MustCompile(`listen=(\S+)`)
 )
 
@@ -82,7 +82,7 @@ func (p *proxiedPod) start(ctx context.Context, s *testCluster, firstNode int) e
 		return err
 	}
 	unsigned := slices.Clone(p.keys)
-	var last askedDuty
+	var last dutyRequest
 	if err := await.For(ctx, healthTime, errNotWorking, func() bool {
 		slot := p.validators.chain.Slot(time.Now())
 		unsigned = slices.DeleteFunc(unsigned, func(key string) bool {
@@ -138,8 +138,8 @@ func (p *proxiedPod) askInEverySlot(ctx context.Context, offset time.Duration, r
 }
 
 // ask completes the request even if the context ends. The signature is checked with those of all other clients.
-func (p *proxiedPod) ask(ctx context.Context, key, what string, slot int64, message []byte) askedDuty {
-	d := askedDuty{name: fmt.Sprintf("%s of slot %d for %s, key %.10s", what, slot, p.name, key), began: time.Now()}
+func (p *proxiedPod) ask(ctx context.Context, key, what string, slot int64, message []byte) dutyRequest {
+	d := dutyRequest{name: fmt.Sprintf("%s of slot %d for %s, key %.10s", what, slot, p.name, key), began: time.Now()}
 	d.leader = int(p.seen.leader.Load())
 	p.validators.received.Ask(key, message, p.rec.At(d.began))
 	signature, err := p.proxy.Sign(context.WithoutCancel(ctx), key, message)

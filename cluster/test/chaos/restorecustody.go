@@ -26,9 +26,9 @@ const (
 
 var errTwoUsers = errors.New("a keystore is in two places")
 
-// custody follows imported keys whose secrets leave the cluster: to pods as keystores, by an export, or back to their owner.
+// keyCustody tracks imported keys whose secrets leave the cluster: to pods as keystores, by an export, or back to their owner.
 // Its operator does only what the runbook says, and trusts a running cluster to remember what it was told.
-type custody struct {
+type keyCustody struct {
 	operator *client.Client
 	repeat   func(ctx context.Context, name string, command func() error) error
 	secrets  map[validator.PublicKey]*validator.SecretKey
@@ -41,7 +41,7 @@ type custody struct {
 }
 
 // prepare imports the keys that the backup will have, and gives one of them to a pod.
-func (c *custody) prepare(ctx context.Context) error {
+func (c *keyCustody) prepare(ctx context.Context) error {
 	c.secrets = map[validator.PublicKey]*validator.SecretKey{}
 	c.users = map[validator.PublicKey]string{}
 	spec := wire.PoolSpec{
@@ -61,7 +61,7 @@ func (c *custody) prepare(ctx context.Context) error {
 	return c.startPod(ctx, 1)
 }
 
-func (c *custody) importNew(ctx context.Context) (validator.PublicKey, error) {
+func (c *keyCustody) importNew(ctx context.Context) (validator.PublicKey, error) {
 	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), byte(len(c.secrets)+1))) //nolint:gosec // there are few keys
 	if err != nil {
 		return validator.PublicKey{}, err
@@ -71,7 +71,7 @@ func (c *custody) importNew(ctx context.Context) (validator.PublicKey, error) {
 }
 
 // moveIn stops a key outside, imports it, and confirms that.
-func (c *custody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
+func (c *keyCustody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
 	delete(c.users, pubkey)
 	return c.repeat(ctx, "import", func() error {
 		if _, err := c.operator.Pool(custodyPool).ImportKeys(ctx, []*validator.SecretKey{c.secrets[pubkey]}, nil); err != nil {
@@ -85,7 +85,7 @@ func (c *custody) moveIn(ctx context.Context, pubkey validator.PublicKey) error 
 	})
 }
 
-func (c *custody) use(pubkey validator.PublicKey, party string) error {
+func (c *keyCustody) use(pubkey validator.PublicKey, party string) error {
 	if other := c.users[pubkey]; other != "" {
 		return fmt.Errorf("%w: %s got %s, with which %s signs", errTwoUsers, party, pubkey, other)
 	}
@@ -93,9 +93,9 @@ func (c *custody) use(pubkey validator.PublicKey, party string) error {
 	return nil
 }
 
-func (c *custody) lastPod() string { return fmt.Sprint("files-", c.pods) }
+func (c *keyCustody) lastPod() string { return fmt.Sprint("files-", c.pods) }
 
-func (c *custody) startPod(ctx context.Context, keys int) error {
+func (c *keyCustody) startPod(ctx context.Context, keys int) error {
 	c.pods++
 	name := c.lastPod()
 	options := client.AllocateOptions{Namespace: namespace, Pod: name, PodUID: name, Keys: int64(keys), Pool: custodyPool}
@@ -117,12 +117,12 @@ func (c *custody) startPod(ctx context.Context, keys int) error {
 }
 
 // stopPods stops the pods. That is enough for the confirmation of a restore, since the pod of the backup has long ended.
-func (c *custody) stopPods() {
+func (c *keyCustody) stopPods() {
 	maps.DeleteFunc(c.users, func(_ validator.PublicKey, user string) bool { return user != outsider })
 }
 
 // freeKeys stops and releases all pods, and returns the keys that the cluster then offers.
-func (c *custody) freeKeys(ctx context.Context) (free []validator.PublicKey, err error) {
+func (c *keyCustody) freeKeys(ctx context.Context) (free []validator.PublicKey, err error) {
 	c.stopPods()
 	err = c.repeat(ctx, "release of keystores", func() error {
 		if err := c.releasePods(ctx); err != nil {
@@ -145,7 +145,7 @@ func (c *custody) freeKeys(ctx context.Context) (free []validator.PublicKey, err
 	return free, err
 }
 
-func (c *custody) releasePods(ctx context.Context) error {
+func (c *keyCustody) releasePods(ctx context.Context) error {
 	list, err := c.operator.Assignments(ctx, wire.ConsistencyLinearizable)
 	for _, a := range list.Assignments {
 		if a.Pool == custodyPool {
@@ -157,7 +157,7 @@ func (c *custody) releasePods(ctx context.Context) error {
 }
 
 // live does what the backup lacks: it exports a key, gives one back to its owner, imports one, and starts another pod.
-func (c *custody) live(ctx context.Context) error {
+func (c *keyCustody) live(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (c *custody) live(ctx context.Context) error {
 	return c.startPod(ctx, 1)
 }
 
-func (c *custody) retire(ctx context.Context, pubkey validator.PublicKey) error {
+func (c *keyCustody) retire(ctx context.Context, pubkey validator.PublicKey) error {
 	return c.repeat(ctx, "retirement", func() error {
 		_, err := c.operator.RetireKey(ctx, pubkey, "it runs elsewhere", true)
 		if client.IsType(err, client.TypeNotFound) {
@@ -192,7 +192,7 @@ func (c *custody) retire(ctx context.Context, pubkey validator.PublicKey) error 
 }
 
 // beforeConfirmation stops the pods. After a total loss, it tells the cluster again which keys have left.
-func (c *custody) beforeConfirmation(ctx context.Context, how incident, r wire.Restore) (err error) {
+func (c *keyCustody) beforeConfirmation(ctx context.Context, how incident, r wire.Restore) (err error) {
 	c.stopPods()
 	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.late.String()) {
 		return fmt.Errorf("the restore does not name the discarded key %s", c.late)
@@ -210,7 +210,7 @@ func (c *custody) beforeConfirmation(ctx context.Context, how incident, r wire.R
 }
 
 // confirmPodOfBackup confirms the stop of the first pod if its only key was just retired. That key's pause names the pod.
-func (c *custody) confirmPodOfBackup(ctx context.Context) error {
+func (c *keyCustody) confirmPodOfBackup(ctx context.Context) error {
 	const pod = "files-1"
 	return c.repeat(ctx, "stop of the first pod", func() error {
 		if _, err := c.operator.Allocation(ctx, namespace, pod); !client.IsType(err, client.TypeNotFound) {
@@ -225,7 +225,7 @@ func (c *custody) confirmPodOfBackup(ctx context.Context) error {
 }
 
 // resumeKeysOfPods requires that the restore names the last pod, and confirms that the pods which it names have stopped.
-func (c *custody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
+func (c *keyCustody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
 	if !slices.ContainsFunc(r.PodsWithPausedKeys, func(p wire.PodWithPausedKeys) bool { return p.Pod == c.lastPod() }) {
 		return fmt.Errorf("the restore does not name pod %s, which has a keystore", c.lastPod())
 	}
@@ -243,7 +243,7 @@ func (c *custody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
 }
 
 // takeAll gives a new pod every keystore that the cluster offers.
-func (c *custody) takeAll(ctx context.Context) error {
+func (c *keyCustody) takeAll(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (c *custody) takeAll(ctx context.Context) error {
 }
 
 // finish brings the last exported key back to a pod, and then frees all keys.
-func (c *custody) finish(ctx context.Context) error {
+func (c *keyCustody) finish(ctx context.Context) error {
 	if err := errors.Join(c.moveIn(ctx, c.exported), c.takeAll(ctx)); err != nil {
 		return err
 	}

@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	errNotResumed = overdue("validators that kept their keys get no new signatures")
-	errNoOffers   = overdue("the cluster offers no keys")
+	errNotResumed = overdueError("validators that kept their keys get no new signatures")
+	errNoOffers   = overdueError("the cluster offers no keys")
 )
 
 // incident is a way to get a restored cluster.
@@ -54,8 +54,8 @@ type restoreRound struct {
 	injector *injector
 	watch    *supervisor
 	operator *client.Client
-	custody  *custody
-	kinds    []kind
+	custody  *keyCustody
+	kinds    []faultKind
 	r        *rand.Rand
 	backup   bytes.Buffer
 	last     wire.Restore
@@ -65,7 +65,7 @@ type restoreRound struct {
 func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
 	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
 	// These wait for deposits and commands, which a restore stops.
-	x.kinds = slices.DeleteFunc(p.kinds(), func(k kind) bool { return k.scope == place })
+	x.kinds = slices.DeleteFunc(p.kinds(), func(k faultKind) bool { return k.scope == place })
 	x.operator, err = s.newClient(0, callTime)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	if err != nil {
 		return nil, err
 	}
-	x.custody = &custody{operator: x.operator, repeat: x.repeat}
+	x.custody = &keyCustody{operator: x.operator, repeat: x.repeat}
 	x.injector = newInjector(s, x.clients.seen, out)
 	x.watch = &supervisor{cluster: s, injector: x.injector}
 	failed := s.referee.blame(x.run(ctx))
@@ -84,7 +84,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 		return nil, context.Cause(ctx)
 	}
 	received := x.clients.validators.received
-	found = slices.Concat(summary(received.Slashable()), summary(received.Invalid()), x.injector.violations(), x.watch.violations())
+	found = slices.Concat(limitViolations(received.Slashable()), limitViolations(received.Invalid()), x.injector.violations(), x.watch.violations())
 	found = slices.Concat(found, failed, x.auditPools(ctx, out))
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
@@ -121,7 +121,7 @@ func (x *restoreRound) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(x.custody.finish(ctx), x.clients.sharers.awaitCopies(ctx))
+	return errors.Join(x.custody.finish(ctx), x.clients.sharedPods.awaitCopies(ctx))
 }
 
 // survive returns when the cluster works again after an incident.
@@ -172,29 +172,29 @@ func (x *restoreRound) awaitOffer(ctx context.Context) error {
 
 // auditPools compares the pools with the chain. Keys that were paid for just before a confirmation may need one more repair.
 func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []string) {
-	var said nodeState
+	var state nodeState
 	_ = await.For(ctx, workTime, errUnsettled, func() bool {
-		found, said = x.comparePools(ctx)
+		found, state = x.comparePools(ctx)
 		return len(found) == 0
 	})
-	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), x.clients.sharers.figures())
+	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(state), x.clients.sharedPods.figures())
 	return append(x.cluster.referee.blameDelay(found...), x.clients.poolViolations(ctx)...)
 }
 
 // comparePools reads the chain last, so that it has the deposit of every key that the node has given to a pod.
-func (x *restoreRound) comparePools(ctx context.Context) (found []string, said nodeState) {
+func (x *restoreRound) comparePools(ctx context.Context) (found []string, state nodeState) {
 	if err := x.clients.owners.placeAdopted(ctx, x.operator); err != nil {
-		return []string{err.Error()}, said
+		return []string{err.Error()}, state
 	}
-	said, err := x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
+	state, err := x.cluster.state(ctx, x.cluster.Nodes.APIs()[0])
 	if err != nil {
-		return []string{err.Error()}, said
+		return []string{err.Error()}, state
 	}
 	chain, err := x.cluster.ledger.Read(ctx)
 	if err != nil {
-		return []string{err.Error()}, said
+		return []string{err.Error()}, state
 	}
-	return x.clients.owners.mismatches(chain, said), said
+	return x.clients.owners.mismatches(chain, state), state
 }
 
 // loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that was recovered from the
@@ -307,7 +307,7 @@ func (x *restoreRound) upload(ctx context.Context) error {
 	return err
 }
 
-var errOperator = overdue("a command keeps failing")
+var errOperator = overdueError("a command keeps failing")
 
 // repeat repeats an operator's command until it succeeds.
 func (x *restoreRound) repeat(ctx context.Context, name string, command func() error) error {
@@ -335,8 +335,8 @@ func (s *testCluster) auditRestored(ctx context.Context) (found []string, err er
 	found = append(chain.RepeatedDeposits(), s.verifyAudit(ctx)...)
 	var forgotten []string
 	if err := await.For(ctx, workTime, errUnsettled, func() bool { // the node may lag
-		said, err := s.state(ctx, s.Nodes.APIs()[0])
-		forgotten = summary(chain.Forgotten(said.Keys))
+		state, err := s.state(ctx, s.Nodes.APIs()[0])
+		forgotten = limitViolations(chain.Forgotten(state.Keys))
 		return err == nil && len(forgotten) == 0
 	}); err != nil {
 		found = append(found, s.referee.blameDelay(append(forgotten, err.Error())...)...)

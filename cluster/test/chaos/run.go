@@ -27,7 +27,7 @@ import (
 //
 // The seed repeats the plan, but not the timing of the processes.
 
-var errNoWork = overdue("the cluster does not accept changes")
+var errNoWork = overdueError("the cluster does not accept changes")
 
 const (
 	// afterTime is how long clients continue after all faults were healed.
@@ -182,9 +182,9 @@ func (p program) injectRandomFaults(
 	}
 	took := time.Since(began)
 	fmt.Fprintf(out, "chaos: the machine stalled for %d%% of the time\n",
-		s.referee.machine.stalledPercent(took))
+		s.referee.stalls.stalledPercent(took))
 	w.stop()
-	if sought := w.sought(ctx); len(sought) > 0 {
+	if sought := w.matchingViolations(ctx); len(sought) > 0 {
 		return sought, nil
 	}
 	early, needless := s.earlyElections()
@@ -196,7 +196,7 @@ func (p program) injectRandomFaults(
 	}
 	more, err := p.audit(ctx, out, s, w, patience)
 	fmt.Fprintf(out, "chaos: %s\n", p.figures(w, t, k, took))
-	fmt.Fprintf(out, "chaos: faults left out: %s\n", p.leftOut())
+	fmt.Fprintf(out, "chaos: faults left out: %s\n", p.describeSkippedFaults())
 	found = append(found, more...)
 	if s.duties != nil {
 		verdict := s.duties.judge()
@@ -222,7 +222,7 @@ func (p program) chaos(
 	defer cancelFaults()
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		w.awaitSought(faultTime)
+		w.awaitMatchingViolation(faultTime)
 		cancelFaults()
 	})
 	watching.Go(func() {
@@ -263,7 +263,7 @@ func (w *workload) awaitRecovery(ctx context.Context, t *injector) error {
 		return err
 	}
 	rest := time.Now().Add(afterTime)
-	if err := w.sharers.awaitCopies(ctx); err != nil {
+	if err := w.sharedPods.awaitCopies(ctx); err != nil {
 		return err
 	}
 	return sleep.For(ctx, time.Until(rest))

@@ -42,7 +42,7 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	return faults.New(faults.NodeName(member)+" leads without connections to others",
 		func(ctx context.Context) (func(context.Context) error, error) {
 			if !s.reserve(member) {
-				return nothingDone, nil
+				return healNothing, nil
 			}
 			defer s.unreserve(member)
 			for range repetitions {
@@ -54,9 +54,9 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 				}
 			}
 			if !s.makeLeader(ctx, member) {
-				return nothingDone, nil
+				return healNothing, nil
 			}
-			return nothingDone, s.cutOff(ctx, member)
+			return healNothing, s.cutOff(ctx, member)
 		})
 }
 

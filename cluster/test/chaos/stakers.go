@@ -83,9 +83,9 @@ func (*stakers) ask(ctx context.Context, cluster *testCluster, node int, id stri
 }
 
 // violations compares the state with what was asked for and acknowledged. The ledger compares it with the chain.
-func (s *stakers) violations(said nodeState) (found []string) {
+func (s *stakers) violations(state nodeState) (found []string) {
 	recorded := map[string]bool{}
-	for _, change := range said.Changes {
+	for _, change := range state.Changes {
 		recorded[change.ID] = true
 		if change.Operation != s.asked[change.ID] {
 			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for", change.ID, change.Operation,

@@ -26,9 +26,9 @@ const (
 	// confirmations until a deposit is final: more than one, so that it is included and final in
 	// different passes of the controller.
 	confirmations = 2
-	// restTime is the quarantine after proof, in cluster time.
-	restTime = 500 * time.Millisecond
-	pollTime = 50 * time.Millisecond
+	// quarantineTime is the quarantine after proof, in cluster time.
+	quarantineTime = 500 * time.Millisecond
+	pollTime       = 50 * time.Millisecond
 	// diskBytes is the size of disks in memory. They must have room for the log of a long run.
 	diskBytes = 512 << 20
 )
@@ -84,11 +84,11 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 	if !p.hasOwnDisks() {
 		syncedFile = filepath.Join(dir, "synced")
 	}
-	s.stopMeasuring = s.referee.machine.measure(ctx, syncedFile)
+	s.stopMeasuring = s.referee.stalls.measure(ctx, syncedFile)
 	if err := s.authenticate(); err != nil {
 		return s, err
 	}
-	flags := []string{"--confirmations", strconv.Itoa(confirmations), "--witness", "operator", "--rest-after-proof", restTime.String()}
+	flags := []string{"--confirmations", strconv.Itoa(confirmations), "--witness", "operator", "--rest-after-proof", quarantineTime.String()}
 	if !p.crash {
 		flags = append(flags, "--spare-keys", strconv.Itoa(pods),
 			"--seconds-per-slot", strconv.Itoa(secondsPerSlot), "--slots-per-epoch", strconv.Itoa(slotsPerEpoch))
@@ -156,7 +156,7 @@ func (p program) hasOwnDisks() bool {
 // the audit. The clock of one member is slow, except in the phase duties, which needs the default Raft timeouts.
 func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	if p.phase == phaseDuties {
-		s.duties = &dutyRecord{nodes: s.count, machine: &s.referee.machine}
+		s.duties = &dutyRecord{nodes: s.count, stalls: &s.referee.stalls}
 		err = s.RelaySigners(ctx)
 	} else {
 		err = s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)

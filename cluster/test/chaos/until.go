@@ -12,19 +12,19 @@ import (
 // seekGap is the time between checks for the violation that --until names.
 const seekGap = 3 * time.Second
 
-// awaitSought returns when a violation seems to match --until, or the context ends.
-func (w *workload) awaitSought(ctx context.Context) {
+// awaitMatchingViolation returns when a violation seems to match --until, or the context ends.
+func (w *workload) awaitMatchingViolation(ctx context.Context) {
 	for sleep.For(ctx, seekGap) == nil {
 		// An interrupted read would leave a part of a block in the ledger.
-		if len(w.sought(context.WithoutCancel(ctx))) > 0 {
+		if len(w.matchingViolations(context.WithoutCancel(ctx))) > 0 {
 			return
 		}
 	}
 }
 
-// sought returns the violations that match --until, from those checks of the audit that are quick and need no settled cluster.
+// matchingViolations returns the violations that match --until, from those checks of the audit that are quick and need no settled cluster.
 // While clients or faults run, their records are incomplete, and the result is only a hint.
-func (w *workload) sought(ctx context.Context) []string {
+func (w *workload) matchingViolations(ctx context.Context) []string {
 	until := w.program.until
 	if until == nil {
 		return nil
@@ -40,7 +40,7 @@ func (w *workload) quickViolations(ctx context.Context) []string {
 	_, needless := s.earlyElections()
 	found := slices.Concat(needless, w.signing.Found(), w.validators.forbidden(w.signing, w.rec.Now()), history.CheckReads(w.rec.Ops()))
 	if chain, err := s.ledger.Read(ctx); err == nil { // The audit reports a chain that stays unreadable.
-		found = slices.Concat(found, w.owners.overpaid(chain), w.sharers.violations(chain))
+		found = slices.Concat(found, w.owners.overpaid(chain), w.sharedPods.violations(chain))
 	}
 	return found
 }

@@ -43,8 +43,8 @@ const (
 )
 
 var (
-	errNoKeys       = overdue("the validators get no keys, so they request no signatures")
-	errNoSignatures = overdue("the cluster signs nothing new")
+	errNoKeys       = overdueError("the validators get no keys, so they request no signatures")
+	errNoSignatures = overdueError("the cluster signs nothing new")
 )
 
 func signerName(i int) string { return fmt.Sprintf("signer-%d", i) }
@@ -81,8 +81,8 @@ func (v *validators) run(ctx context.Context, p *pod) {
 		if mine := p.obtain(ctx, uid, keys); mine == nil {
 			p.withdraw(ctx, uid)
 		} else {
-			hold := about(p.r, holdTime)
-			late := about(p.r, lateTime)
+			hold := randomDuration(p.r, holdTime)
+			late := randomDuration(p.r, lateTime)
 			c := v.newClient(p, uid, mine.Keys)
 			asking.Go(func() { c.run(ctx, hold+late) })
 			_ = sleep.For(ctx, hold)
@@ -116,8 +116,8 @@ func (v *validators) replace(ctx context.Context, p *pod, uid, next string, mine
 	p.terminate(ctx, uid, mine.Fence) // until the release is certain
 }
 
-// about draws a time with this mean.
-func about(r *rand.Rand, mean time.Duration) time.Duration {
+// randomDuration draws a time with this mean.
+func randomDuration(r *rand.Rand, mean time.Duration) time.Duration {
 	return time.Duration(r.ExpFloat64() * float64(mean))
 }
 
@@ -147,7 +147,7 @@ func (c *validatorClient) run(ctx context.Context, limit time.Duration) {
 	defer c.signer.Close()
 	var asking errgroup.Group
 	asking.SetLimit(maxRequests)
-	for sleep.For(ctx, about(c.r, dutyGap)) == nil {
+	for sleep.For(ctx, randomDuration(c.r, dutyGap)) == nil {
 		c.attempt(ctx, &asking)
 	}
 	_ = asking.Wait() // never fails
@@ -185,9 +185,9 @@ func (c *validatorClient) sign(ctx context.Context, node int, key string, messag
 	c.received.Ask(key, message, begin)
 	signature, node, err := c.signer.SignAt(ctx, node, key, message)
 	end := c.rec.Now()
-	no := (*duties.Refused)(nil)
+	refusal := (*duties.Refused)(nil)
 	switch {
-	case errors.As(err, &no) && no.Status < http.StatusInternalServerError:
+	case errors.As(err, &refusal) && refusal.Status < http.StatusInternalServerError:
 		c.refused.Add(1)
 		return
 	case err != nil:
@@ -207,13 +207,13 @@ func (c *validatorClient) sign(ctx context.Context, node int, key string, messag
 
 // violations checks all signatures. Signing has the times at which pods had their keys.
 func (v *validators) violations(signing *history.Signing, now time.Duration) []string {
-	return append(v.forbidden(signing, now), summary(v.received.Invalid())...)
+	return append(v.forbidden(signing, now), limitViolations(v.received.Invalid())...)
 }
 
 // forbidden returns the signatures that should have been refused. It verifies none, so it is quick.
 func (v *validators) forbidden(signing *history.Signing, now time.Duration) []string {
 	foreign := v.received.Foreign(func(key string) []history.Period { return signing.Periods(key, now) })
-	return slices.Concat(summary(v.received.Slashable()), summary(foreign))
+	return slices.Concat(limitViolations(v.received.Slashable()), limitViolations(foreign))
 }
 
 // figures returns counts, and the longest times without a new signature in which a leader was killed.

@@ -30,13 +30,13 @@ var (
 	errDoubts     = errors.New("the evidence is too weak")
 )
 
-// overdue is the error of a wait that has reached its time limit.
-type overdue string
+// overdueError is the error of a wait that has reached its time limit.
+type overdueError string
 
-func (o overdue) Error() string { return string(o) }
+func (e overdueError) Error() string { return string(e) }
 
 // Timeout is the method by which the standard library marks such errors.
-func (overdue) Timeout() bool { return true }
+func (overdueError) Timeout() bool { return true }
 
 // onlyOverdue reports whether every cause of an error is a time limit.
 func onlyOverdue(err error) bool {
@@ -53,7 +53,7 @@ func onlyOverdue(err error) bool {
 // it is a doubt, and a run with a doubt neither passes nor accuses the cluster. Something wrong that has happened, such as a
 // slashable signature, is a violation on any machine, and never goes through the referee.
 type referee struct {
-	machine machine
+	stalls stallMonitor
 
 	mu     sync.Mutex
 	doubts []string
@@ -61,11 +61,11 @@ type referee struct {
 
 // blameDelay takes what is still wrong when a time limit has just passed, and returns the violations.
 func (r *referee) blameDelay(findings ...string) (violations []string) {
-	stalled := r.machine.stalledPercent(busyPeriod)
+	stalled := r.stalls.stalledPercent(busyPeriod)
 	if stalled < busyPercent {
 		return findings
 	}
-	for _, finding := range summary(findings) {
+	for _, finding := range limitViolations(findings) {
 		r.doubt(fmt.Sprintf("while the machine stalled for %d%% of the time: %s", stalled, finding))
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 // stalledReferee returns a referee whose machine has stalled for this long, until now.
 func stalledReferee(stalled time.Duration) *referee {
 	r := &referee{}
-	r.machine.addStall(span{time.Now().Add(-stalled), time.Now()})
+	r.stalls.addStall(span{time.Now().Add(-stalled), time.Now()})
 	return r
 }
 
@@ -76,7 +76,7 @@ func TestFailedStartIsADoubtOnlyIfTheMachineExplainsIt(t *testing.T) {
 
 func TestOverlappingStallsCountOnce(t *testing.T) {
 	t.Parallel()
-	m := &machine{}
+	m := &stallMonitor{}
 	for _, stall := range [][2]float64{{2, 3}, {0, 4}, {3, 5}, {9, 12}, {9.5, 10}} {
 		m.addStall(span{second(stall[0]), second(stall[1])})
 	}

@@ -41,7 +41,7 @@ func (s *testCluster) verifyDeposits(ctx context.Context) []string {
 	if failure != nil && len(report.Differences) == 0 {
 		return s.referee.blame(failure)
 	}
-	return summary(misreported(report.Differences, truth.LostByOtherPayer()))
+	return limitViolations(misreported(report.Differences, truth.LostByOtherPayer()))
 }
 
 // misreported compares the differences that deposits verify reports with those that the test has caused. The other payer makes

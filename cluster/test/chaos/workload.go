@@ -26,8 +26,8 @@ type workload struct {
 	stakers    stakers
 	clouds     *clouds // nil without Kubernetes
 	validators *validators
-	owners     *owners
-	sharers    *sharers
+	owners     *poolOwners
+	sharedPods *sharedPods
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -39,9 +39,9 @@ func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, e
 		cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s),
 	}
 	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
-	w.sharers = &sharers{validators: w.validators, loaded: map[string][]string{}, gone: map[string]time.Duration{}}
+	w.sharedPods = &sharedPods{validators: w.validators, loaded: map[string][]string{}, leftAt: map[string]time.Duration{}}
 	w.seen.leader.Store(-1)
-	w.owners, err = newOwners(ctx, s, w.seen)
+	w.owners, err = newPoolOwners(ctx, s, w.seen)
 	return w, err
 }
 
@@ -93,9 +93,9 @@ func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
 		one.remote = true
 		w.running.Go(func() { w.validators.run(ctx, one) })
 	}
-	for i, name := range sharerNames() {
+	for i, name := range sharedPodNames() {
 		one := w.newPod(name, uint64(600+i))
-		w.running.Go(func() { w.sharers.run(ctx, one) })
+		w.running.Go(func() { w.sharedPods.run(ctx, one) })
 	}
 	w.running.Go(func() { w.depositors.run(ctx) })
 	w.running.Go(func() { w.owners.askForKeys(ctx) })
@@ -108,7 +108,7 @@ func (w *workload) poolViolations(ctx context.Context) []string {
 	if err != nil {
 		return w.cluster.referee.blame(err)
 	}
-	return append(w.owners.overpaid(chain), w.sharers.violations(chain)...)
+	return append(w.owners.overpaid(chain), w.sharedPods.violations(chain)...)
 }
 
 func (w *workload) newPod(name string, stream uint64) *pod {

@@ -19,7 +19,7 @@ import (
 func TestBadDays(t *testing.T) {
 	s, keys := newSharedPool(t, 2)
 	s.add(keys)
-	d := &badDays{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
+	d := &outageTest{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
 	d.a = s.startWith("a", podOptions{beacon: d.beaconA})
 	d.b = s.startWith("b", podOptions{beacon: d.beaconB, released: true})
 	s.settle(d.a, d.b)
@@ -51,8 +51,8 @@ func TestBadDays(t *testing.T) {
 	assert.Less(t, unpaused.done[Block], unpaused.due[Block], "the chain lacks the block that the cluster reported")
 }
 
-// badDays is a pool of two pods, each with its own beacon node.
-type badDays struct {
+// outageTest is a pool of two pods, each with its own beacon node.
+type outageTest struct {
 	*sharedPool
 
 	a, b             *poolPod
@@ -60,7 +60,7 @@ type badDays struct {
 }
 
 // restartBeaconNode keeps a beacon node down until its pod has failed.
-func (d *badDays) restartBeaconNode(p *poolPod, beacon *beaconRelay) {
+func (d *outageTest) restartBeaconNode(p *poolPod, beacon *beaconRelay) {
 	d.awaitSlotEnd()
 	beacon.set(down)
 	d.awaitFailure(p, 3)
@@ -73,7 +73,7 @@ func (d *badDays) restartBeaconNode(p *poolPod, beacon *beaconRelay) {
 }
 
 // stopBothBeaconNodes loses duties, so the next step is judged from the recovery on.
-func (d *badDays) stopBothBeaconNodes() {
+func (d *outageTest) stopBothBeaconNodes() {
 	d.beaconA.set(down)
 	d.beaconB.set(down)
 	// The item needs a whole epoch without attestations, and then waits for 30 s.
@@ -87,7 +87,7 @@ func (d *badDays) stopBothBeaconNodes() {
 }
 
 // updateToBadClient starts two new pods, so that both copies of some keys belong to them. It ends with the rollback.
-func (d *badDays) updateToBadClient() {
+func (d *outageTest) updateToBadClient() {
 	const epochs = 6 // A pod fails only after it has had its keys for four.
 	bad := []*poolPod{d.startWith("c", podOptions{malformed: true}), d.startWith("d", podOptions{malformed: true})}
 	end := d.Now() + d.FirstSlot(epochs)
@@ -113,7 +113,7 @@ func (d *badDays) updateToBadClient() {
 
 // losePeers lets pod a win the races for blocks and publish none, until the cluster names it and the operator pauses it. The next
 // step is judged from then on.
-func (d *badDays) losePeers() {
+func (d *outageTest) losePeers() {
 	d.beaconA.set(withoutPeers)
 	d.beaconB.set(slow)
 	d.awaitBlame("block-lost", 8)
@@ -123,7 +123,7 @@ func (d *badDays) losePeers() {
 }
 
 // awaitBlame waits for an item that names pod a. None of its kind may name pod b.
-func (d *badDays) awaitBlame(code string, epochs uint64) {
+func (d *outageTest) awaitBlame(code string, epochs uint64) {
 	d.alarms.Must(code)
 	d.awaitTimed(code, epochs, func() bool {
 		overview, _ := d.readOverview(d.Context(), d.T)
@@ -135,7 +135,7 @@ func (d *badDays) awaitBlame(code string, epochs uint64) {
 }
 
 // awaitProposals waits until the pool's keys have had this number of further slots to propose in.
-func (d *badDays) awaitProposals(count int) {
+func (d *outageTest) awaitProposals(count int) {
 	ours := d.validators()
 	for range count {
 		d.awaitProposer(d.T, func(index uint64) bool { return slices.Contains(ours, index) })
@@ -143,13 +143,15 @@ func (d *badDays) awaitProposals(count int) {
 	d.awaitSlot(d.T, d.Now()+1)
 }
 
-func (d *badDays) validators() []uint64 { return (&pod{world: d.world, keys: d.keys}).indexes(d.T) }
+func (d *outageTest) validators() []uint64 {
+	return (&pod{devnetTest: d.devnetTest, keys: d.keys}).indexes(d.T)
+}
 
-func (d *badDays) awaitFailure(p *poolPod, epochs uint64) {
+func (d *outageTest) awaitFailure(p *poolPod, epochs uint64) {
 	d.awaitTimed("the failure of "+p.name, epochs, func() bool { return p.status().State == "failed" && !p.isReady() })
 }
 
-func (d *badDays) awaitRecovery(p *poolPod) {
+func (d *outageTest) awaitRecovery(p *poolPod) {
 	d.awaitTimed("the recovery of "+p.name, 3, func() bool {
 		status := p.status()
 		return status.State == "ready" && status.Working && p.isReady()
@@ -157,14 +159,14 @@ func (d *badDays) awaitRecovery(p *poolPod) {
 }
 
 // awaitTimed also prints how long it has waited.
-func (d *badDays) awaitTimed(what string, epochs uint64, done func() bool) {
+func (d *outageTest) awaitTimed(what string, epochs uint64, done func() bool) {
 	from := d.Now()
 	d.await(d.T, what, epochs, done)
 	d.logf(d.T, "%s: after %d slots", what, d.Now()-from)
 }
 
 // hasItem reports whether an attention item has this code.
-func (d *badDays) hasItem(code string) bool {
+func (d *outageTest) hasItem(code string) bool {
 	overview, err := d.readOverview(d.Context(), d.T)
 	require.NoError(d, err)
 	return slices.ContainsFunc(overview.Attention.Items, func(item wire.AttentionItem) bool { return item.Code == code })

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The devnet reads the beacon node by itself, so that no fault of the product's client can hide a missed duty.
+// The devnet reads the beacon node directly, so that no fault of the product's client can hide a missed duty.
 
 var errNotFound = errors.New("not found")
 

@@ -18,7 +18,7 @@ func TestConfirming(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
 	s, keys := newSharedPool(t, 2, behindRelays(t, relays, "--confirm-attestations", "2"))
 	s.add(keys)
-	d := &badDays{sharedPool: s, beaconB: startBeaconRelay(t, s.BeaconAPI)}
+	d := &outageTest{sharedPool: s, beaconB: startBeaconRelay(t, s.BeaconAPI)}
 	d.a = s.start("a")
 	d.b = s.startWith("b", podOptions{beacon: d.beaconB})
 	s.settle(d.a, d.b)
@@ -54,7 +54,7 @@ func TestConfirming(t *testing.T) {
 }
 
 // refusedPods returns the pods that have asked for an attestation which was not confirmed.
-func (d *badDays) refusedPods() (pods []string) {
+func (d *outageTest) refusedPods() (pods []string) {
 	overview, err := d.readOverview(d.Context(), d.T)
 	require.NoError(d, err)
 	for _, r := range overview.SigningRefusals {
@@ -66,7 +66,7 @@ func (d *badDays) refusedPods() (pods []string) {
 }
 
 // silence breaks all relays of the cluster until it warns, and repairs them.
-func (d *badDays) silence(relays []*beaconRelay, state beaconState, name string) {
+func (d *outageTest) silence(relays []*beaconRelay, state beaconState, name string) {
 	for _, r := range relays {
 		r.set(state)
 	}
@@ -79,7 +79,7 @@ func (d *badDays) silence(relays []*beaconRelay, state beaconState, name string)
 }
 
 // assertHeadVotes compares the pool's share of rewarded head votes with that of the control group. It allows a few votes for chance.
-func (d *badDays) assertHeadVotes(first, last uint64) {
+func (d *outageTest) assertHeadVotes(first, last uint64) {
 	const chance = 0.03
 	validators := d.validators()
 	var ours, control float64

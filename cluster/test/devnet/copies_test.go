@@ -20,7 +20,7 @@ func TestCopies(t *testing.T) {
 	s.settle(former...)
 	s.from = s.Now() + 1
 	begin := s.EpochOf(s.from)
-	d := &badDays{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
+	d := &outageTest{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
 
 	s.awaitSlot(t, s.nextEpoch(3))
 	d.a = d.replace(former[0], "a", d.beaconA)
@@ -63,7 +63,7 @@ func TestCopies(t *testing.T) {
 }
 
 // replace starts a pod, and stops the former one when it is ready.
-func (d *badDays) replace(former *poolPod, name string, beacon *beaconRelay) *poolPod {
+func (d *outageTest) replace(former *poolPod, name string, beacon *beaconRelay) *poolPod {
 	p := d.startWith(name, podOptions{beacon: beacon})
 	d.awaitReady(p)
 	former.preStop()()

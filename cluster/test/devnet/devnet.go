@@ -172,7 +172,7 @@ func (d *Devnet) Stop(ctx context.Context, name string) error {
 	return d.Await(ctx, "the end of "+name, 2, func() bool { return closed(ended) })
 }
 
-// Broken returns an error if a launched program has ended by itself.
+// Broken returns an error if a launched program has ended unexpectedly.
 func (d *Devnet) Broken() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

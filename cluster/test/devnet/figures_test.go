@@ -58,7 +58,7 @@ func (f *figures) onChain(first, last uint64) wire.DutyCounts {
 		require.NoError(f, err)
 		duties = append(duties, ofEpoch...)
 	}
-	counts := countsOf(duties, (&pod{world: f.world, keys: f.keys}).indexes(f.T))
+	counts := countsOf(duties, (&pod{devnetTest: f.devnetTest, keys: f.keys}).indexes(f.T))
 	f.logf(f.T, "on the chain in epochs %d to %d: %+v", first, last, counts)
 	return counts
 }

@@ -22,7 +22,7 @@ import (
 
 // checkForkVersions requires that Prysm has crossed the fork without a refusal for its version, and that the check was active. It
 // then asks through Prysm's proxy as a client would that has missed the fork.
-func (g *crossing) checkForkVersions(t *testing.T) {
+func (g *forkTransition) checkForkVersions(t *testing.T) {
 	t.Helper()
 	g.assertNoVersionRefused(t)
 	assert.Equal(t, slices.Repeat([]string{strconv.Itoa(gloasEpoch)}, 3), g.metric(t, "keysteward_enforced_fork_epoch"))
@@ -36,12 +36,12 @@ func (g *crossing) checkForkVersions(t *testing.T) {
 
 const versionRefusals = `keysteward_signatures_refused_total{reason="fork-version"}`
 
-func (g *crossing) assertNoVersionRefused(t *testing.T) {
+func (g *forkTransition) assertNoVersionRefused(t *testing.T) {
 	t.Helper()
 	assert.Equal(t, []string{"0", "0", "0"}, g.metric(t, versionRefusals))
 }
 
-func (g *crossing) signWithFormerVersion(t *testing.T, slot uint64) (status int, text string) {
+func (g *forkTransition) signWithFormerVersion(t *testing.T, slot uint64) (status int, text string) {
 	t.Helper()
 	fork, err := Ask[map[string]string](t.Context(), g.Devnet, "/eth/v1/beacon/states/head/fork", "")
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func (g *crossing) signWithFormerVersion(t *testing.T, slot uint64) (status int,
 }
 
 // metric returns the value of a series on each node that has it.
-func (w *world) metric(t *testing.T, series string) (values []string) {
+func (w *devnetTest) metric(t *testing.T, series string) (values []string) {
 	t.Helper()
 	ca, err := os.ReadFile(w.Nodes.CA())
 	require.NoError(t, err)

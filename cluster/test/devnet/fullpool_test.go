@@ -33,7 +33,7 @@ func TestEveryPoolField(t *testing.T) {
 	s.from = s.Now() + 2
 	begin := s.EpochOf(s.from)
 
-	ours := (&pod{world: s.world, keys: keys}).indexes(t)
+	ours := (&pod{devnetTest: s.devnetTest, keys: keys}).indexes(t)
 	s.awaitSlot(t, s.from)
 	for range 3 {
 		s.awaitProposer(t, func(index uint64) bool { return slices.Contains(ours, index) })
@@ -52,7 +52,7 @@ func TestEveryPoolField(t *testing.T) {
 }
 
 // blockOf returns the graffiti of a slot's block and its fee recipient.
-func (w *world) blockOf(t *testing.T, slot uint64) (graffiti, recipient string) {
+func (w *devnetTest) blockOf(t *testing.T, slot uint64) (graffiti, recipient string) {
 	t.Helper()
 	block, err := Ask[struct {
 		Message struct {

@@ -26,7 +26,7 @@ const genesisKeys = 64
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGenesis(t *testing.T) {
-	s := &sharedPool{world: newWorld(t, func(o *Options) { o.SeedKeys = genesisKeys }), T: t}
+	s := &sharedPool{devnetTest: newDevnetTest(t, func(o *Options) { o.SeedKeys = genesisKeys }), T: t}
 	s.startBeforeGenesis()
 
 	newcomer := s.pod("newcomer", 1)
@@ -68,7 +68,7 @@ func (s *sharedPool) startBeforeGenesis() {
 	s.logStatus(s.T)
 }
 
-func (w *world) assertNoneMissedInFirstEpoch(t *testing.T) {
+func (w *devnetTest) assertNoneMissedInFirstEpoch(t *testing.T) {
 	t.Helper()
 	duties, err := w.Duties(t.Context(), 0)
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func (w *world) assertNoneMissedInFirstEpoch(t *testing.T) {
 }
 
 // finalizeAcrossKill kills the leader while a deposit is pending, and waits until the chain has finalized that moment.
-func (w *world) finalizeAcrossKill(t *testing.T) {
+func (w *devnetTest) finalizeAcrossKill(t *testing.T) {
 	t.Helper()
 	w.await(t, "the deposit", 2, func() bool { return len(w.keysIn(t, wire.KeyStateDepositing)) > 0 })
 	killed := w.EpochOf(w.Now())
@@ -129,19 +129,19 @@ func (s *sharedPool) stopChainByRestore() {
 
 // followStatus runs only commands that the cluster has advised, and waits until the chain finalizes again.
 func (s *sharedPool) followStatus() {
-	steps := s.follow(s.awaitAdvice("keysteward restore status").Command)
+	steps := s.runPrinted(s.awaitAdvice("keysteward restore status").Command)
 	const confirm = "keysteward restore confirm --validators-stopped --wait --hold-deposits"
 	require.Contains(s, steps, "keysteward tokens confirm --all")
 	require.Contains(s, steps, confirm)
-	s.follow("keysteward tokens confirm --all")
+	s.runPrinted("keysteward tokens confirm --all")
 	s.awaitAdvice("--without-chain-check")
-	s.follow(confirm + " --without-chain-check")
+	s.runPrinted(confirm + " --without-chain-check")
 
 	advice := s.awaitAdvice("keysteward keys history confirm-chain")
 	stuck := s.Finalized(s.Context())
 	confirmed := s.EpochOf(s.Now())
 	require.Less(s, stuck+3, confirmed, "the chain has not stopped")
-	s.follow(advice.Command + " --yes")
+	s.runPrinted(advice.Command + " --yes")
 	s.await(s.T, "finality", 6, func() bool { return s.Finalized(s.Context()) >= confirmed })
 	s.logf(s.T, "finality went from epoch %d to %d", stuck, s.Finalized(s.Context()))
 }
@@ -161,8 +161,8 @@ func (s *sharedPool) awaitAdvice(text string) (item wire.AttentionItem) {
 	return item
 }
 
-// follow runs a command as it was printed, and returns its output as one line.
-func (s *sharedPool) follow(command string) string {
+// runPrinted runs a command as it was printed, and returns its output as one line.
+func (s *sharedPool) runPrinted(command string) string {
 	out := s.keysteward(s.T, strings.Fields(command)[1:]...)
 	s.logf(s.T, "%s", out)
 	return strings.Join(strings.Fields(out), " ")

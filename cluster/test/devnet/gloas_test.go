@@ -26,8 +26,8 @@ const (
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGloas(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
-	w := newWorld(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) { o.Gloas = gloasEpoch })
-	g := &crossing{sharedPool: &sharedPool{world: w, T: t}, ofCluster: relays, ofFiles: startBeaconRelay(t, w.BeaconAPI)}
+	w := newDevnetTest(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) { o.Gloas = gloasEpoch })
+	g := &forkTransition{sharedPool: &sharedPool{devnetTest: w, T: t}, ofCluster: relays, ofFiles: startBeaconRelay(t, w.BeaconAPI)}
 	g.importKeys()
 	g.assertNoVersionRefused(t) // A restart resets the counters.
 	g.restartNodes()
@@ -43,7 +43,7 @@ func TestGloas(t *testing.T) {
 	t.Run("finality", g.stopFinality)
 }
 
-type crossing struct {
+type forkTransition struct {
 	*sharedPool
 
 	remote    *poolPod
@@ -55,7 +55,7 @@ type crossing struct {
 }
 
 // importKeys follows docs/start/run-validators.md, including the check of the chain.
-func (g *crossing) importKeys() {
+func (g *forkTransition) importKeys() {
 	g.configure(1)
 	g.setFilesRecipient(g.T, g.Nodes.FundedAddress().Hex())
 	g.keysteward(g.T, "keys", "import", g.exportOutside(g.T))
@@ -75,7 +75,7 @@ func (g *crossing) importKeys() {
 	g.loadedAt = g.Now()
 }
 
-func (g *crossing) setFilesRecipient(t *testing.T, address string) {
+func (g *forkTransition) setFilesRecipient(t *testing.T, address string) {
 	t.Helper()
 	_, err := g.client.Pool(filesPool).Put(t.Context(), wire.PoolSpec{
 		Namespaces: []string{"default"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: g.Nodes.FundedAddress().Hex(),
@@ -84,7 +84,7 @@ func (g *crossing) setFilesRecipient(t *testing.T, address string) {
 	require.NoError(t, err)
 }
 
-func (g *crossing) overview(t *testing.T) wire.Overview {
+func (g *forkTransition) overview(t *testing.T) wire.Overview {
 	t.Helper()
 	o, err := g.readOverview(t.Context(), t)
 	require.NoError(t, err)
@@ -92,7 +92,7 @@ func (g *crossing) overview(t *testing.T) wire.Overview {
 }
 
 // restartNodes requires that the signer's counts survive a rolling restart.
-func (g *crossing) restartNodes() {
+func (g *forkTransition) restartNodes() {
 	g.alarms.May("member-unreachable")
 	g.awaitSlot(g.T, g.Now()+2)
 	before := g.overview(g.T).Duties
@@ -108,13 +108,13 @@ func (g *crossing) restartNodes() {
 	assert.Equal(g, before.Since, after.Since)
 }
 
-func (g *crossing) loseBlocks(t *testing.T) {
+func (g *forkTransition) loseBlocks(t *testing.T) {
 	t.Helper()
 	g.alarms.Must("block-missed", "proposals-failing", "client-outdated")
 	g.awaitItem(t, "client-outdated", "default/pod-a", 10)
 	g.awaitItem(t, "proposals-failing", poolName, 8)
 	d := g.overview(t).ChainDuties
-	ours := (&pod{world: g.world, keys: g.keys}).indexes(t)
+	ours := (&pod{devnetTest: g.devnetTest, keys: g.keys}).indexes(t)
 	due := make(map[uint64]wire.MissReason)
 	for epoch := uint64(gloasEpoch); epoch <= uint64(d.Epoch); epoch++ {
 		proposers, err := g.Proposers(t.Context(), epoch)
@@ -136,7 +136,7 @@ func (g *crossing) loseBlocks(t *testing.T) {
 }
 
 // loseFees lets one block pay the pool, one lose its payload, and one pay the pool's former address.
-func (g *crossing) loseFees(t *testing.T) {
+func (g *forkTransition) loseFees(t *testing.T) {
 	t.Helper()
 	ours := g.files.indexes(t)
 	propose := func() int64 {
@@ -168,7 +168,7 @@ func (g *crossing) loseFees(t *testing.T) {
 }
 
 // queueDeposits pays more deposits than an epoch takes, and compares the estimate for the last one with the chain.
-func (g *crossing) queueDeposits(t *testing.T) {
+func (g *forkTransition) queueDeposits(t *testing.T) {
 	t.Helper()
 	g.alarms.May("pool-stopped") // These keys get no client.
 	staker := g.pod("staker", 9)
@@ -190,7 +190,7 @@ func (g *crossing) queueDeposits(t *testing.T) {
 }
 
 // syncTogether lets all of the cluster's beacon nodes begin to sync after they have answered in an epoch, and then go down.
-func (g *crossing) syncTogether(t *testing.T) {
+func (g *forkTransition) syncTogether(t *testing.T) {
 	t.Helper()
 	g.alarms.Must("attestation-unconfirmed", "beacon-node")
 	first := g.EpochOf(g.nextEpoch(1))
@@ -207,7 +207,7 @@ func (g *crossing) syncTogether(t *testing.T) {
 	after := g.overview(t).Duties
 	g.logf(t, "meanwhile %d requests were signed, and %d were not", after.Signed-before.Signed, after.Missed-before.Missed)
 	assert.Equal(t, before.Missed, after.Missed)
-	ours := (&pod{world: g.world, keys: g.keys}).indexes(t)
+	ours := (&pod{devnetTest: g.devnetTest, keys: g.keys}).indexes(t)
 	for epoch := first + 1; epoch < first+3; epoch++ {
 		duties, err := g.Duties(t.Context(), epoch)
 		require.NoError(t, err)
@@ -218,7 +218,7 @@ func (g *crossing) syncTogether(t *testing.T) {
 }
 
 // stopFinality stops half of the control group.
-func (g *crossing) stopFinality(t *testing.T) {
+func (g *forkTransition) stopFinality(t *testing.T) {
 	t.Helper()
 	g.alarms.Must("chain-not-finalizing")
 	require.NoError(t, g.Stop(t.Context(), "control"))

@@ -20,7 +20,7 @@ import (
 //
 //nolint:thelper,paralleltest // together runs subtests; the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
-	w := newWorld(t)
+	w := newDevnetTest(t)
 	w.alarms.May("keys-idle")
 	staker := w.pod("staker", 4)
 	files := w.pod("files", 6)
@@ -46,7 +46,7 @@ func TestLife(t *testing.T) {
 }
 
 // moveIn follows docs/validators/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
-func moveIn(t *testing.T, w *world) {
+func moveIn(t *testing.T, w *devnetTest) {
 	t.Helper()
 	w.keysteward(t, "keys", "import", w.exportOutside(t))
 	w.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check") // the pods must start before the fork
@@ -75,7 +75,7 @@ func restartWithKeystores(t *testing.T, p *pod) {
 // signRemotely kills ten leaders just before proposals of the pod, then moves its keys. It returns the next pod's first slot.
 func signRemotely(t *testing.T, first, second *pod) uint64 {
 	t.Helper()
-	w := first.world
+	w := first.devnetTest
 	from := first.startRemote(t)
 	settled := w.FirstSlot(w.EpochOf(from) + 2)
 	first.expect(t, "signer, after moving in", from, settled)
@@ -144,7 +144,7 @@ var refusal = regexp.MustCompile(`(?im)^.*(failed to sign the request|not includ
 var withdrawn = regexp.MustCompile(`context canceled|sign contribution.*context deadline exceeded`)
 
 // assertNoRefusal reads the clients' logs as well, because a killed node can lose its counts.
-func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
+func assertNoRefusal(t *testing.T, w *devnetTest, pods ...*pod) {
 	t.Helper()
 	for _, p := range pods {
 		log, err := os.ReadFile(p.path("log"))

@@ -34,7 +34,7 @@ var poolFees = common.HexToAddress("0x1111111111111111111111111111111111111111")
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestPools(t *testing.T) {
-	w := newWorld(t)
+	w := newDevnetTest(t)
 	p := w.pod("customer", 16) // a sixth of the proposals
 	require.NoError(t, os.WriteFile(w.Path("pool.yaml"), fmt.Appendf(nil, `apiVersion: keysteward.io/v1
 kind: KeyPool
@@ -76,7 +76,7 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 }
 
 // newAccount gets 1,000 ETH from the funding account, the only one of the genesis block.
-func (w *world) newAccount(t *testing.T, execution *ethclient.Client) *ecdsa.PrivateKey {
+func (w *devnetTest) newAccount(t *testing.T, execution *ethclient.Client) *ecdsa.PrivateKey {
 	t.Helper()
 	file, err := os.ReadFile(w.Path("funding", "keystore.json"))
 	require.NoError(t, err)
@@ -102,7 +102,7 @@ func send(t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, non
 }
 
 // pay sends the deposits of a file, and returns their keys.
-func (w *world) pay(t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, file string) (keys []string) {
+func (w *devnetTest) pay(t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, file string) (keys []string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)

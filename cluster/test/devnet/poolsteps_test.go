@@ -29,9 +29,9 @@ const (
 	releasedProxy = "9b7ab5f54d799660966e1cce5a6ad76f7bf8961f"
 )
 
-// sharedPool is a world with a shared pool, and the steps that tests of it are made of.
+// sharedPool is a [devnetTest] with a shared pool, and the steps that tests of it are made of.
 type sharedPool struct {
-	*world
+	*devnetTest
 	*testing.T
 
 	released     string // path of keysteward in the version releasedProxy
@@ -51,7 +51,7 @@ func newSharedPool(t *testing.T, copies int64, changes ...func(*Options)) (s *sh
 
 func newPoolWithoutReleases(t *testing.T, copies int64, changes ...func(*Options)) (s *sharedPool, keys []string) {
 	t.Helper()
-	s = &sharedPool{world: newWorld(t, changes...), T: t}
+	s = &sharedPool{devnetTest: newDevnetTest(t, changes...), T: t}
 	s.configure(copies)
 	s.keysteward(t, "keys", "import", s.exportOutside(t))
 	s.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check")
@@ -75,7 +75,7 @@ func (s *sharedPool) add(keys []string) {
 }
 
 func (s *sharedPool) expectKeys(name string, keys []string, from, to uint64) {
-	(&pod{world: s.world, keys: keys}).expect(s.T, name, from, to)
+	(&pod{devnetTest: s.devnetTest, keys: keys}).expect(s.T, name, from, to)
 }
 
 // noneMissed ends a step in which the keys had to do all duties.

@@ -34,8 +34,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// world is a devnet with the steps that tests are made of. A step fails the test that it is given.
-type world struct {
+// devnetTest is a devnet with the steps that tests are made of. A step fails the test that it is given.
+type devnetTest struct {
 	*Devnet
 	judge  Judge
 	alarms apitest.Alarms
@@ -43,7 +43,7 @@ type world struct {
 	root   string // of the repository
 }
 
-func newWorld(t *testing.T, changes ...func(*Options)) *world {
+func newDevnetTest(t *testing.T, changes ...func(*Options)) *devnetTest {
 	t.Helper()
 	root, err := programs.Root()
 	require.NoError(t, err)
@@ -58,13 +58,13 @@ func newWorld(t *testing.T, changes ...func(*Options)) *world {
 	c, err := client.New(client.Config{Servers: d.Nodes.APIs(), TokenFile: d.Nodes.AdminToken(), CAFile: d.Nodes.CA()})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	w := &world{Devnet: d, client: c, root: root}
+	w := &devnetTest{Devnet: d, client: c, root: root}
 	w.judgeAlarms(t)
 	return w
 }
 
 // readOverview also shows the items to the judge of alarms, because the caller may end one before the judge looks again.
-func (w *world) readOverview(ctx context.Context, t *testing.T) (wire.Overview, error) {
+func (w *devnetTest) readOverview(ctx context.Context, t *testing.T) (wire.Overview, error) {
 	t.Helper()
 	overview, err := w.client.Overview(ctx)
 	for _, item := range w.alarms.See(overview.Attention) {
@@ -74,7 +74,7 @@ func (w *world) readOverview(ctx context.Context, t *testing.T) (wire.Overview, 
 }
 
 // judgeAlarms reads the attention list twice per slot. The test fails for any item that it has not announced by then.
-func (w *world) judgeAlarms(t *testing.T) {
+func (w *devnetTest) judgeAlarms(t *testing.T) {
 	t.Helper()
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -104,7 +104,7 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 	group.Wait()
 }
 
-func (w *world) logf(t *testing.T, format string, args ...any) {
+func (w *devnetTest) logf(t *testing.T, format string, args ...any) {
 	t.Helper()
 	slot := w.Now()
 	fmt.Fprintf(t.Output(), "epoch %d, slot %d: %s\n", w.EpochOf(slot), slot, fmt.Sprintf(format, args...))
@@ -113,7 +113,7 @@ func (w *world) logf(t *testing.T, format string, args ...any) {
 var longKey = regexp.MustCompile(`(0x[0-9a-f]{8})[0-9a-f]{88}`)
 
 // keysteward runs a command as an admin, and requires exit code 0.
-func (w *world) keysteward(t *testing.T, args ...string) string {
+func (w *devnetTest) keysteward(t *testing.T, args ...string) string {
 	t.Helper()
 	w.logf(t, "keysteward %s", longKey.ReplaceAllString(strings.ReplaceAll(strings.Join(args, " "), w.Dir+"/", ""), "$1…"))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*w.EpochTime())
@@ -123,21 +123,21 @@ func (w *world) keysteward(t *testing.T, args ...string) string {
 	return out
 }
 
-func (w *world) await(t *testing.T, what string, epochs uint64, done func() bool) {
+func (w *devnetTest) await(t *testing.T, what string, epochs uint64, done func() bool) {
 	t.Helper()
 	require.NoError(t, w.Await(t.Context(), what, epochs, done))
 }
 
-func (w *world) awaitSlot(t *testing.T, slot uint64) {
+func (w *devnetTest) awaitSlot(t *testing.T, slot uint64) {
 	t.Helper()
 	require.NoError(t, w.AwaitSlot(t.Context(), slot))
 }
 
 // nextEpoch is the first slot of the n-th epoch from now.
-func (w *world) nextEpoch(n uint64) uint64 { return w.FirstSlot(w.EpochOf(w.Now()) + n) }
+func (w *devnetTest) nextEpoch(n uint64) uint64 { return w.FirstSlot(w.EpochOf(w.Now()) + n) }
 
 // awaitStake waits until the beacon chain shows something of a validator.
-func (w *world) awaitStake(t *testing.T, key, what string, epochs uint64, shows func(Stake) bool) (s Stake) {
+func (w *devnetTest) awaitStake(t *testing.T, key, what string, epochs uint64, shows func(Stake) bool) (s Stake) {
 	t.Helper()
 	w.await(t, fmt.Sprintf("%s of %.10s", what, key), epochs, func() bool {
 		var err error
@@ -148,7 +148,7 @@ func (w *world) awaitStake(t *testing.T, key, what string, epochs uint64, shows 
 }
 
 // keysIn returns the public keys in a state.
-func (w *world) keysIn(t *testing.T, state wire.KeyState) (list []string) {
+func (w *devnetTest) keysIn(t *testing.T, state wire.KeyState) (list []string) {
 	t.Helper()
 	for key, err := range w.client.Keys(t.Context(), state) {
 		require.NoError(t, err)
@@ -158,7 +158,7 @@ func (w *world) keysIn(t *testing.T, state wire.KeyState) (list []string) {
 }
 
 // killLeader kills the leader now, and starts it again two slots later.
-func (w *world) killLeader(t *testing.T) {
+func (w *devnetTest) killLeader(t *testing.T) {
 	t.Helper()
 	w.alarms.May("member-unreachable")
 	cluster, err := w.client.Cluster(t.Context())
@@ -175,7 +175,7 @@ func (w *world) killLeader(t *testing.T) {
 }
 
 // awaitProposer waits for the start of the next slot whose proposer is wanted.
-func (w *world) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
+func (w *devnetTest) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
 	t.Helper()
 	for slot := w.Now() + 1; ; slot++ {
 		w.awaitSlot(t, slot-1)
@@ -189,7 +189,7 @@ func (w *world) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
 }
 
 // exportOutside stops the outside validator client, and returns a folder with its keystores and slashing protection.
-func (w *world) exportOutside(t *testing.T) string {
+func (w *devnetTest) exportOutside(t *testing.T) string {
 	t.Helper()
 	// Blocks need no excuse here: those of the quarantine and of the client's start raise no item.
 	w.alarms.May("keys-unconfirmed")
@@ -214,13 +214,15 @@ func (w *world) exportOutside(t *testing.T) string {
 
 // pod is Prysm's validator client with a lasting folder.
 type pod struct {
-	*world
+	*devnetTest
 	name  string
 	count int
 	keys  []string
 }
 
-func (w *world) pod(name string, count int) *pod { return &pod{world: w, name: name, count: count} }
+func (w *devnetTest) pod(name string, count int) *pod {
+	return &pod{devnetTest: w, name: name, count: count}
+}
 
 func (p *pod) path(elements ...string) string {
 	return filepath.Join(p.Path(p.name), filepath.Join(elements...))
@@ -325,7 +327,7 @@ func (p *pod) indexes(t *testing.T) (list []uint64) {
 }
 
 // assertDuties judges the epochs from first to last, and returns their duties.
-func (w *world) assertDuties(t *testing.T, first, last uint64) []Duty {
+func (w *devnetTest) assertDuties(t *testing.T, first, last uint64) []Duty {
 	t.Helper()
 	w.awaitSlot(t, w.FirstSlot(last+2)) // reading old states would disturb the duties
 	var epochs [][]Duty
@@ -339,7 +341,7 @@ func (w *world) assertDuties(t *testing.T, first, last uint64) []Duty {
 }
 
 // logStatus prints the output of keysteward status, and returns it as one line.
-func (w *world) logStatus(t *testing.T) string {
+func (w *devnetTest) logStatus(t *testing.T) string {
 	t.Helper()
 	status, _ := w.Nodes.Keysteward(t.Context(), "status") // It fails if something needs attention.
 	w.logf(t, "%s", status)

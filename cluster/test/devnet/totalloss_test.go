@@ -59,7 +59,7 @@ func TestTotalLoss(t *testing.T) {
 	s.awaitSlot(t, s.FirstSlot(first+2)+1)
 	duties, err := s.Duties(t.Context(), first)
 	require.NoError(t, err)
-	counts := countsOf(duties, (&pod{world: s.world, keys: keys}).indexes(t))
+	counts := countsOf(duties, (&pod{devnetTest: s.devnetTest, keys: keys}).indexes(t))
 	s.logf(t, "on the chain in epoch %d: %+v", first, counts)
 	require.Greater(t, counts.Attested, counts.MissedAttestations)
 	status, _ := s.Nodes.Keysteward(t.Context(), "status")

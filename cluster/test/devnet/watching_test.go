@@ -18,7 +18,7 @@ import (
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestWatching(t *testing.T) {
-	w := newWorld(t)
+	w := newDevnetTest(t)
 	w.alarms.Must("key-runs-elsewhere")
 	w.alarms.May("keys-idle")
 	const moved = OutsideKeys / 2
@@ -83,9 +83,9 @@ func TestWatching(t *testing.T) {
 	}
 	assert.GreaterOrEqual(t, compared, 2, "one epoch with duties and one without")
 
-	resting := w.keysIn(t, wire.KeyStateResting)
-	assert.Len(t, resting, OutsideKeys-moved)
-	for _, key := range resting {
+	quarantined := w.keysIn(t, wire.KeyStateResting)
+	assert.Len(t, quarantined, OutsideKeys-moved)
+	for _, key := range quarantined {
 		assert.GreaterOrEqual(t, index(key), uint64(ControlKeys+moved))
 	}
 	slashed, err := Ask[[]Stake](t.Context(), w.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
@@ -97,7 +97,7 @@ func hasItem(o wire.Overview, code, object string) bool {
 	return slices.ContainsFunc(o.Attention.Items, func(it wire.AttentionItem) bool { return it.Code == code && it.Object == object })
 }
 
-func (w *world) awaitItem(t *testing.T, code, object string, epochs uint64) {
+func (w *devnetTest) awaitItem(t *testing.T, code, object string, epochs uint64) {
 	t.Helper()
 	w.await(t, code+" "+object, epochs, func() bool {
 		overview, _ := w.readOverview(t.Context(), t)

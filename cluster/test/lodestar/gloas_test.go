@@ -37,8 +37,8 @@ const (
 	otherGasLimit   = "Pools whose gasLimit overrides the network's 200000000"
 )
 
-// crossing is a cluster on its way to Gloas.
-type crossing struct {
+// forkTransition is a cluster on its way to Gloas.
+type forkTransition struct {
 	*cluster
 
 	nodes   []*scheduleNode
@@ -51,7 +51,7 @@ type crossing struct {
 //nolint:tparallel // The subtest only ends a pod.
 func TestPoolCrossesGloas(t *testing.T) {
 	t.Parallel()
-	x := startCrossing(t)
+	x := startForkTransition(t)
 	full := apitest.FullPool(local.WithdrawalAddress, poolRecipient)
 	unprepared := full
 	unprepared.Builders = nil
@@ -94,13 +94,13 @@ func TestPoolCrossesGloas(t *testing.T) {
 	require.True(t, pool.Pods[0].Working && pool.Pods[1].Working, pool.Pods)
 }
 
-// startCrossing has the fork ten days ahead, and a second beacon node that lacks it.
-func startCrossing(t *testing.T) *crossing {
+// startForkTransition has the fork ten days ahead, and a second beacon node that lacks it.
+func startForkTransition(t *testing.T) *forkTransition {
 	t.Helper()
 	chain := duties.Chain{
 		GenesisTime: time.Now().Unix() - 4800, GenesisValidatorsRoot: "0x" + strings.Repeat("5a", 32), SecondsPerSlot: 2, SlotsPerEpoch: 8,
 	}
-	x := &crossing{
+	x := &forkTransition{
 		nodes:   []*scheduleNode{startScheduleNode(t, chain), startScheduleNode(t, chain)},
 		encoder: startStandIn(t, chain, porttest.Reserve(t).String(), true),
 		gloas:   chain.Slot(time.Now().Add(10*24*time.Hour)) / chain.SlotsPerEpoch,
@@ -114,14 +114,14 @@ func startCrossing(t *testing.T) *crossing {
 	return x
 }
 
-func (x *crossing) apply(t *testing.T, spec wire.PoolSpec) {
+func (x *forkTransition) apply(t *testing.T, spec wire.PoolSpec) {
 	t.Helper()
 	_, err := x.client.Pool(poolName).Put(t.Context(), spec)
 	require.NoError(t, err)
 }
 
 // awaitSettings waits until a client has the pool's four keys, all with the same settings, which contain a text. It returns those.
-func (x *crossing) awaitSettings(t *testing.T, p standIn, text string) (settings string) {
+func (x *forkTransition) awaitSettings(t *testing.T, p standIn, text string) (settings string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		var all []json.RawMessage
@@ -137,7 +137,7 @@ func (x *crossing) awaitSettings(t *testing.T, p standIn, text string) (settings
 }
 
 // awaitCauses waits until the item has exactly these causes, or until it has ended if there are none. It returns its text.
-func (x *crossing) awaitCauses(t *testing.T, causes ...string) (text string) {
+func (x *forkTransition) awaitCauses(t *testing.T, causes ...string) (text string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		overview, err := x.client.Overview(t.Context())
@@ -164,7 +164,7 @@ type result struct {
 }
 
 // doDuties lets the pods do the duties of a slot at the same time.
-func (x *crossing) doDuties(t *testing.T, slot int64, pods ...standIn) []result {
+func (x *forkTransition) doDuties(t *testing.T, slot int64, pods ...standIn) []result {
 	t.Helper()
 	results := make([][]result, len(pods))
 	var doing sync.WaitGroup
@@ -179,7 +179,7 @@ func (x *crossing) doDuties(t *testing.T, slot int64, pods ...standIn) []result 
 
 // cross moves the fork to the epoch after the next, and judges all duties until two epochs after it. Of the two blocks of a slot,
 // exactly one must be signed, and so must every other message.
-func (x *crossing) cross(t *testing.T, pods ...standIn) {
+func (x *forkTransition) cross(t *testing.T, pods ...standIn) {
 	t.Helper()
 	first := x.chain.Slot(time.Now()) + 1
 	x.gloas = first/x.chain.SlotsPerEpoch + 2

@@ -64,12 +64,12 @@ func (r *secretSearch) writeSecret(file, name, text string) string {
 func (r *secretSearch) initSeedFromMnemonic() {
 	t := r.t
 	t.Helper()
-	words, err := validator.NewMnemonic([32]byte(decodeHex(t, randomHex())))
+	mnemonic, err := validator.NewMnemonic([32]byte(decodeHex(t, randomHex())))
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(r.MnemonicFile(), []byte(words.Reveal()+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(r.MnemonicFile(), []byte(mnemonic.Reveal()+"\n"), 0o600))
 	passphrase := r.writeSecret("bip39", "passphrase of the words", randomHex())
 	r.writeSecret("keystore-password", "password of keystores", randomHex())
-	seed := words.Seed(passphrase).Bytes()
+	seed := mnemonic.Seed(passphrase).Bytes()
 	r.add(secretBytes("seed in use", seed))
 	r.mustRun("init", "--mnemonic-file", r.MnemonicFile(), "--mnemonic-passphrase-file", r.Path("bip39"), "--yes")
 	require.NoError(t, r.InitSeed(t.Context()))

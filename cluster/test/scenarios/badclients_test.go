@@ -100,14 +100,14 @@ func (d *portTest) applied() int64 {
 // allocates keys, and that its memory and log have grown little.
 func (d *portTest) requireLeaderUnaffected(name string, do func()) {
 	d.t.Helper()
-	before := resident(d.t, d.PID(d.leader))
+	before := residentMemory(d.t, d.PID(d.leader))
 	size := len(readText(d.t, d.LogFile(d.leader)))
 	do()
 	d.requireServes()
 	leader, term := d.currentLeader()
 	require.Equal(d.t, d.leader, leader, name)
 	require.Equal(d.t, d.term, term, name)
-	grown := resident(d.t, d.PID(d.leader)) - before
+	grown := residentMemory(d.t, d.PID(d.leader)) - before
 	logged := len(readText(d.t, d.LogFile(d.leader))) - size
 	d.t.Logf("%s: memory grew by %d KiB, the log by %d bytes", name, grown, logged)
 	require.Less(d.t, grown, 256<<10, name)
@@ -256,10 +256,10 @@ func (d *portTest) sendInvalidMessages() {
 			"peers":       d.dial(d.raft(), within("keysteward-peer/1")), "members": d.dial(d.raft(), within("keysteward-raft/1")),
 		} {
 			running.Go(func() {
-				answer, over := exchange(c, text)
+				answer, finished := exchange(c, text)
 				answer = strings.TrimPrefix(answer, "HTTP/1.1 505") // net/http's answer to other HTTP versions
-				if !over || strings.Contains(answer, "HTTP/1.1 5") || strings.Contains(answer, "HTTP/1.1 2") {
-					d.t.Errorf("%s to %s: over: %t, answered %.300q", name, where, over, answer)
+				if !finished || strings.Contains(answer, "HTTP/1.1 5") || strings.Contains(answer, "HTTP/1.1 2") {
+					d.t.Errorf("%s to %s: over: %t, answered %.300q", name, where, finished, answer)
 				}
 			})
 		}
@@ -267,9 +267,9 @@ func (d *portTest) sendInvalidMessages() {
 	running.Wait()
 }
 
-// exchange sends a text and reads once. over is true if the server answered or closed the
+// exchange sends a text and reads once. finished is true if the server answered or closed the
 // connection.
-func exchange(c net.Conn, text string) (answer string, over bool) {
+func exchange(c net.Conn, text string) (answer string, finished bool) {
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(patience))
 	go func() { // the server may close the connection earlier

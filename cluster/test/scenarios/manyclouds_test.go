@@ -65,7 +65,7 @@ func manyName(i int) string { return fmt.Sprintf("many-%04d", i) }
 func (d *cloudTest) logMemory(t *testing.T) {
 	t.Helper()
 	leader := d.awaitLeader()
-	t.Logf("leader %s: %d MiB", nodeName(leader), resident(t, d.PID(leader))>>10)
+	t.Logf("leader %s: %d MiB", nodeName(leader), residentMemory(t, d.PID(leader))>>10)
 }
 
 func (d *cloudTest) acts(action client.CloudAction) func(cloud string) error {

@@ -65,7 +65,7 @@ func newStatefulSetTest(t *testing.T) *statefulSetTest {
 	d.Env = []string{failpoint.Variable + "=" + string(d.points)}
 	kube := kubetest.Start(t)
 	d.createObjects(kube)
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.Founders = append(d.Founders, podName(i)+"="+d.raft(i))
 	}
 	d.Flags = func(i int) []string {
@@ -100,7 +100,7 @@ func (d *statefulSetTest) createObjects(kube *kubetest.Cluster) {
 	require.NoError(t, err)
 	d.sets = a.StatefulSets("default")
 	d.pods = c.Pods("default")
-	replicas := int32(foundingMembers)
+	replicas := int32(initialMembers)
 	yes := true
 	labels := map[string]string{"app": statefulSet}
 	set, err := d.sets.Create(t.Context(), &apps.StatefulSet{
@@ -268,7 +268,7 @@ func (d *statefulSetTest) load(prefix string) (stop func() (longest time.Duratio
 func TestMembersOfAStatefulSet(t *testing.T) {
 	t.Parallel()
 	d := newStatefulSetTest(t)
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.startNode(i)
 	}
 	d.members(0, 1, 2)
@@ -301,11 +301,11 @@ func TestMembersOfAStatefulSet(t *testing.T) {
 	require.Less(t, stop(), 5*time.Second, "also on a busy machine")
 
 	stop = d.load("shrinking")
-	d.scale(foundingMembers)
+	d.scale(initialMembers)
 	d.stopNode(4, syscall.SIGTERM)
 	d.stopNode(3, syscall.SIGTERM)
-	require.Equal(t, ids[:foundingMembers], d.members(0, 1, 2))
-	require.Less(t, d.leader(), foundingMembers)
+	require.Equal(t, ids[:initialMembers], d.members(0, 1, 2))
+	require.Less(t, d.leader(), initialMembers)
 	d.scale(maxMembers)
 	d.startNode(3) // with its old disk
 	d.awaitNotReady(3, "this node was removed from cluster")
@@ -363,7 +363,7 @@ func (d *statefulSetTest) requireQuorumLossReported() {
 	d.killAndWipe(1)
 	d.startNode(0)
 	d.startNode(1)
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.awaitNotReady(i, "2 of 3 voters lost their disks, and with them the quorum")
 	}
 	d.awaitNotReady(0, podName(2)+" already has data")

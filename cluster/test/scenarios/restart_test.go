@@ -34,7 +34,7 @@ func TestExampleValidatorsHaveRecoveredWhenARestartIsDone(t *testing.T) {
 	l.signal(syscall.SIGTERM)
 	require.Zero(t, l.waitExit())
 
-	// While the validator stays away, the item is true.
+	// While the validator stays stopped, the item is true.
 	l = launch(t, dir).up()
 	require.Eventually(t, func() bool { return len(missedDuties()) > 0 }, patience, 200*time.Millisecond)
 	l.signal(syscall.SIGTERM)

@@ -32,29 +32,29 @@ func newRunbookTest(t *testing.T) *runbookTest {
 	t.Helper()
 	binary := programs.Path(t, "keysteward-failpoints")
 	d := &runbookTest{book: readRunbook(t), points: failpoint.Folder(t.TempDir())}
-	d.launcher = newLauncher(t, foundingMembers+1)
+	d.launcher = newLauncher(t, initialMembers+1)
 	d.Use(binary)
 	d.Env = []string{failpoint.Variable + "=" + string(d.points)}
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.Founders = append(d.Founders, nodeName(i)+"="+d.RaftAddress(i))
 	}
 	d.Flags = func(i int) []string {
 		more := []string{"--witness", "operator"}
-		if i < foundingMembers {
+		if i < initialMembers {
 			return more
 		}
 		return append(more, "--invited")
 	}
-	d.startFoundingNodes(t)
-	d.awaitVoters(t, foundingMembers)
+	d.startInitialMembers(t)
+	d.awaitVoters(t, initialMembers)
 	out, err := d.keysteward(t, "init", "--yes", "--mnemonic-out", d.MnemonicFile())
 	require.NoError(t, err, out)
 	return d
 }
 
-func (d *runbookTest) startFoundingNodes(t *testing.T) {
+func (d *runbookTest) startInitialMembers(t *testing.T) {
 	t.Helper()
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.startNode(t, i)
 	}
 }
@@ -149,7 +149,7 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 // verifyAuditFiles waits until the file of each node is complete and verifies. Files outlive data folders.
 func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out string) {
 	t.Helper()
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		require.Eventually(t, func() bool {
 			var err error
 			out, err = d.keysteward(t, "audit", append([]string{"verify", "--file", d.Path(nodeName(i), "audit.jsonl")}, flags...)...)
@@ -198,10 +198,10 @@ func (d *runbookTest) replaceLostNode(t *testing.T) {
 		return err == nil && strings.Contains(out, "unreachable")
 	}, patience, pollTime, "%s", latest(&out))
 	d.book.mustRun(t, d.launcher, nodeDown, "keysteward cluster remove n2")
-	d.awaitVoters(t, foundingMembers-1)
+	d.awaitVoters(t, initialMembers-1)
 	require.NoError(t, os.RemoveAll(d.DataDir(1)))
 	d.startNode(t, 1)
-	d.awaitVoters(t, foundingMembers)
+	d.awaitVoters(t, initialMembers)
 }
 
 // replaceDivergingNode makes a node apply entries differently. It stops, and joins again with an
@@ -210,7 +210,7 @@ func (d *runbookTest) replaceDivergingNode(t *testing.T) {
 	t.Helper()
 	out, err := d.keysteward(t, "cluster", "transfer", nodeName(0))
 	require.NoError(t, err, out)
-	const diverging = foundingMembers - 1
+	const diverging = initialMembers - 1
 	require.NoError(t, d.points.SetDiverging(nodeName(diverging), true))
 	require.Eventually(t, func() bool { return !d.running(diverging) }, 4*patience, pollTime, "the node does not stop")
 	log, err := os.ReadFile(d.LogFile(diverging))
@@ -219,49 +219,49 @@ func (d *runbookTest) replaceDivergingNode(t *testing.T) {
 	require.NoError(t, d.points.SetDiverging(nodeName(diverging), false))
 	require.NoError(t, os.Rename(d.DataDir(diverging), d.DataDir(diverging)+".differs"))
 	d.startNode(t, diverging)
-	d.awaitVoters(t, foundingMembers)
+	d.awaitVoters(t, initialMembers)
 }
 
 func (d *runbookTest) growAndShrink(t *testing.T) {
 	t.Helper()
 	const section = "Add or remove members"
-	d.startNode(t, foundingMembers)
+	d.startNode(t, initialMembers)
 	require.Eventually(t, func() bool {
-		_, answer := ask(t, http.MethodGet, d.API(foundingMembers)+"/readyz", "", asJSON, nil)
+		_, answer := ask(t, http.MethodGet, d.API(initialMembers)+"/readyz", "", asJSON, nil)
 		return strings.Contains(string(answer), "operator")
 	}, patience, pollTime, "it does not report what it waits for")
-	d.book.mustRun(t, d.launcher, section, "keysteward cluster join", "spare.example:8300", d.RaftAddress(foundingMembers))
-	d.awaitVoters(t, foundingMembers+1)
+	d.book.mustRun(t, d.launcher, section, "keysteward cluster join", "spare.example:8300", d.RaftAddress(initialMembers))
+	d.awaitVoters(t, initialMembers+1)
 	d.book.requireAllRun(t, section)
-	out, err := d.keysteward(t, "cluster", "remove", nodeName(foundingMembers))
+	out, err := d.keysteward(t, "cluster", "remove", nodeName(initialMembers))
 	require.NoError(t, err, out)
-	d.awaitVoters(t, foundingMembers)
-	d.stopNode(t, foundingMembers, syscall.SIGTERM)
+	d.awaitVoters(t, initialMembers)
+	d.stopNode(t, initialMembers, syscall.SIGTERM)
 }
 
 // restoreIntoNewCluster restores the backup after all disks are lost.
 func (d *runbookTest) restoreIntoNewCluster(t *testing.T) {
 	t.Helper()
-	for i := range foundingMembers {
+	for i := range initialMembers {
 		d.stopNode(t, i, syscall.SIGKILL)
 		require.NoError(t, os.RemoveAll(d.DataDir(i)))
 	}
-	d.startFoundingNodes(t)
-	fresh := d.awaitVoters(t, foundingMembers)
+	d.startInitialMembers(t)
+	fresh := d.awaitVoters(t, initialMembers)
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup", "keysteward.backup", "keysteward.backup --yes")
-	require.NotEqual(t, fresh.ClusterID, d.awaitVoters(t, foundingMembers).ClusterID)
+	require.NotEqual(t, fresh.ClusterID, d.awaitVoters(t, initialMembers).ClusterID)
 }
 
 // restoreIntoAnotherCluster replaces a cluster that was initialized by mistake with the backup.
 func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	t.Helper()
-	was := d.awaitVoters(t, foundingMembers).ClusterID
-	for i := range foundingMembers {
+	was := d.awaitVoters(t, initialMembers).ClusterID
+	for i := range initialMembers {
 		d.stopNode(t, i, syscall.SIGKILL)
 		require.NoError(t, os.RemoveAll(d.DataDir(i)))
 	}
-	d.startFoundingNodes(t)
-	other := d.awaitVoters(t, foundingMembers).ClusterID
+	d.startInitialMembers(t)
+	other := d.awaitVoters(t, initialMembers).ClusterID
 	require.NoError(t, os.Remove(d.MnemonicFile()))
 	out, err := d.keysteward(t, "init", "--yes", "--mnemonic-out", d.MnemonicFile())
 	require.NoError(t, err, out)
@@ -272,7 +272,7 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	require.Contains(t, out, "--replace-cluster")
 	require.Contains(t, out, other)
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --replace-cluster ID", "ID", other+" --yes")
-	require.Equal(t, was, d.awaitVoters(t, foundingMembers).ClusterID)
+	require.Equal(t, was, d.awaitVoters(t, initialMembers).ClusterID)
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)
 	d.verifyAuditFiles(t)

@@ -218,7 +218,7 @@ func (r *secretSearch) requireControls(p places) {
 func (r *secretSearch) sendSecretsInInvalidRequests() {
 	t := r.t
 	t.Helper()
-	words := readText(t, r.MnemonicFile())
+	mnemonic := readText(t, r.MnemonicFile())
 	wrong := "ks_" + strings.Repeat("0f1e2d3c", 8)
 	r.add(secretText("wrong token", wrong))
 	key := r.secrets[slices.IndexFunc(r.secrets, func(s secret) bool { return s.name == "validator key" })]
@@ -227,18 +227,18 @@ func (r *secretSearch) sendSecretsInInvalidRequests() {
 	for name, c := range map[string]struct{ method, path, authorization, body string }{
 		"wrong token":         {http.MethodGet, "/v1/keys", "Bearer " + wrong, ""},
 		"wrong scheme":        {http.MethodGet, "/v1/keys", "Basic " + token, ""},
-		"token with more":     {http.MethodGet, "/v1/keys", "Bearer " + token + " " + words, ""},
+		"token with more":     {http.MethodGet, "/v1/keys", "Bearer " + token + " " + mnemonic, ""},
 		"token in the query":  {http.MethodGet, "/v1/keys?token=" + token, "Bearer " + token, ""},
 		"token as a value":    {http.MethodGet, "/v1/keys?state=" + token, "Bearer " + token, ""},
 		"token as a path":     {http.MethodGet, "/" + token, "", ""},
 		"secret key as a key": {http.MethodGet, "/v1/keys/" + leaked, "Bearer " + token, ""},
-		"words in the body":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + words + `"}`},
-		"words as a number":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + words + `"}`},
+		"words in the body":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + mnemonic + `"}`},
+		"words as a number":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + mnemonic + `"}`},
 		"secret key as a pod": {
 			http.MethodPost, "/v1/allocations", "Bearer " + token, `{"namespace":"default","pod":"` + leaked + `!","podUid":"1","keys":1}`,
 		},
-		"body that ends early": {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), `{"sealed":"` + words},
-		"words and no JSON":    {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), words},
+		"body that ends early": {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), `{"sealed":"` + mnemonic},
+		"words and no JSON":    {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), mnemonic},
 		"keys in the clear": {
 			http.MethodPost, "/v1/keys/import", "Bearer " + readText(t, r.AdminToken()), `{"keys":["` + leaked + `"]}`,
 		},

@@ -29,33 +29,33 @@ func readText(t *testing.T, path string) string {
 }
 
 // entropyOf decodes 24 English words. Each has 11 bits, and the last byte is a checksum.
-func entropyOf(t *testing.T, words string) []byte {
+func entropyOf(t *testing.T, mnemonic string) []byte {
 	t.Helper()
 	list := strings.Fields(readText(t, "../../../node/ethereum/validator/mnemonic/wordlists/english.txt"))
 	bits := new(big.Int)
-	for word := range strings.FieldsSeq(words) {
+	for word := range strings.FieldsSeq(mnemonic) {
 		bits.Lsh(bits, 11)
 		bits.Add(bits, big.NewInt(int64(slices.Index(list, word))))
 	}
 	entropy := bits.FillBytes(make([]byte, 33))[:32]
 	encoded, err := validator.NewMnemonic([32]byte(entropy))
 	require.NoError(t, err)
-	require.Equal(t, words, encoded.Reveal())
+	require.Equal(t, mnemonic, encoded.Reveal())
 	return entropy
 }
 
 // secretsOf returns the secrets in a launcher's folder, without validator keys.
 func secretsOf(t *testing.T, dir string) []secret {
 	t.Helper()
-	words := readText(t, filepath.Join(dir, "mnemonic"))
-	parsed, err := validator.ParseMnemonic(words)
+	mnemonic := readText(t, filepath.Join(dir, "mnemonic"))
+	parsed, err := validator.ParseMnemonic(mnemonic)
 	require.NoError(t, err)
 	list := []secret{
-		secretText("mnemonic", words),
-		secretBytes("entropy of the mnemonic", entropyOf(t, words)),
+		secretText("mnemonic", mnemonic),
+		secretBytes("entropy of the mnemonic", entropyOf(t, mnemonic)),
 		secretBytes("seed", parsed.Seed("").Bytes()),
 	}
-	fields := strings.Fields(words)
+	fields := strings.Fields(mnemonic)
 	require.Len(t, fields, 24)
 	for i := range len(fields) - 2 {
 		three := fields[i : i+3]

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/local"
 )
 
-// foundingMembers is the number of nodes that bootstrap a cluster that grows later.
-const foundingMembers = 3
+// initialMembers is the number of nodes that bootstrap a cluster that grows later.
+const initialMembers = 3
 
 // launcher is a cluster whose test performs the steps of keysteward-local one by one.
 type launcher struct{ *local.Nodes }

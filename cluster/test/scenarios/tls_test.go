@@ -212,7 +212,7 @@ func requireServesDespiteIdleConnections(t *testing.T, l *launcherProcess, leade
 	t.Helper()
 	var files syscall.Rlimit
 	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
-	before := resident(t, leader.PID)
+	before := residentMemory(t, leader.PID)
 	for range min(10_000, files.Cur/2) {
 		c, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(leader.API, "https://"))
 		require.NoError(t, err)
@@ -222,13 +222,13 @@ func requireServesDespiteIdleConnections(t *testing.T, l *launcherProcess, leade
 	require.NoError(t, err)
 	status, answer := ask(t, "GET", leader.API+"/readyz", "", asJSON, nil)
 	require.Equal(t, 200, status, "%s", answer)
-	grown := resident(t, leader.PID) - before
+	grown := residentMemory(t, leader.PID) - before
 	t.Logf("the leader grew by %d KiB", grown)
 	require.Less(t, grown, 256<<10)
 }
 
-// resident returns the resident memory of a process in KiB.
-func resident(t *testing.T, pid int) int {
+// residentMemory returns the resident memory of a process in KiB.
+func residentMemory(t *testing.T, pid int) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)

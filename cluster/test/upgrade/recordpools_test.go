@@ -113,9 +113,9 @@ func depositData(d wire.DepositData) validator.DepositData {
 func (r *recording) frontRun(position uint64) validator.DepositData {
 	t := r.t
 	t.Helper()
-	words, err := os.ReadFile(r.nodes.MnemonicFile())
+	mnemonicText, err := os.ReadFile(r.nodes.MnemonicFile())
 	require.NoError(t, err)
-	mnemonic, err := validator.ParseMnemonic(string(words))
+	mnemonic, err := validator.ParseMnemonic(string(mnemonicText))
 	require.NoError(t, err)
 	secret, err := mnemonic.Seed("").SigningKey(fsm.FirstOfferedIndex + position)
 	require.NoError(t, err)

@@ -62,7 +62,7 @@ func (r *request) signingRoot() [32]byte {
 	if a.Target.Epoch < r.Fork.Fork.Epoch {
 		version = r.Fork.Fork.Previous
 	}
-	slots := hash(number(a.Slot), number(a.Index))
+	slots := hash(numberChunk(a.Slot), numberChunk(a.Index))
 	votes := hash(chunk(a.Block), a.Source.hash())
 	empty := hash([32]byte{}, [32]byte{})
 	data := hash(hash(slots, votes), hash(hash(a.Target.hash(), [32]byte{}), empty))
@@ -72,11 +72,11 @@ func (r *request) signingRoot() [32]byte {
 	return hash(data, domain)
 }
 
-func (c checkpoint) hash() [32]byte { return hash(number(c.Epoch), chunk(c.Root)) }
+func (c checkpoint) hash() [32]byte { return hash(numberChunk(c.Epoch), chunk(c.Root)) }
 
 func hash(a, b [32]byte) [32]byte { return sha256.Sum256(append(a[:], b[:]...)) }
 
-func number(n uint64) (c [32]byte) {
+func numberChunk(n uint64) (c [32]byte) {
 	binary.LittleEndian.PutUint64(c[:], n)
 	return c
 }

@@ -16,7 +16,7 @@ func main() {
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		names, err := selected(lines.Text())
+		names, err := selectedMetrics(lines.Text())
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "%s: %v\n", lines.Text(), err)
 			os.Exit(1)
@@ -25,7 +25,7 @@ func main() {
 	}
 }
 
-func selected(expression string) (list []string, err error) {
+func selectedMetrics(expression string) (list []string, err error) {
 	e, err := parser.NewParser(parser.Options{}).ParseExpr(expression)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// runner compiles the broken builds, and runs the chaos test against each.
 type runner struct {
 	geth  string
 	seed  uint64

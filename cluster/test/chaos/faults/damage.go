@@ -124,7 +124,7 @@ func (d Damage) inflict(data string, r *rand.Rand) error {
 	case LogMarkGone:
 		return os.Remove(filepath.Join(log, "MARK"))
 	case TermGone:
-		return each(log, []byte(raftlog.KeyCurrentTerm), func(b []byte, at int) []byte { b[at] ^= 1; return b })
+		return changeOccurrences(log, []byte(raftlog.KeyCurrentTerm), func(b []byte, at int) []byte { b[at] ^= 1; return b })
 	case StableGone:
 		return os.Remove(filepath.Join(data, stablestore.File))
 	case StableCut:
@@ -147,7 +147,7 @@ func (d Damage) damageEntry(log string, entry []byte, r *rand.Rand) error {
 	for i := range garbage {
 		garbage[i] = byte(r.Uint32()) //nolint:gosec // any byte
 	}
-	return each(log, entry, func(b []byte, at int) []byte {
+	return changeOccurrences(log, entry, func(b []byte, at int) []byte {
 		switch d {
 		case LogCut:
 			return b[:at+in]
@@ -160,12 +160,12 @@ func (d Damage) damageEntry(log string, entry []byte, r *rand.Rand) error {
 	})
 }
 
-// each changes all occurrences of the given bytes in the files of a log.
-func each(log string, what []byte, how func(b []byte, at int) []byte) error {
+// changeOccurrences changes all occurrences of the given bytes in the files of a log.
+func changeOccurrences(log string, what []byte, how func(b []byte, at int) []byte) error {
 	list, err := os.ReadDir(log)
 	found := false
 	for _, e := range list {
-		err = errors.Join(err, change(filepath.Join(log, e.Name()), func(b []byte) []byte {
+		err = errors.Join(err, changeFile(filepath.Join(log, e.Name()), func(b []byte) []byte {
 			for at := 0; ; at = min(at+1, len(b)) {
 				next := bytes.Index(b[at:], what)
 				if next < 0 {
@@ -212,11 +212,11 @@ func (d Damage) inflictSnapshot(folder string, r *rand.Rand) error {
 	cut := func(b []byte) []byte { return b[:r.IntN(len(b))] }
 	switch d {
 	case SnapshotMeta:
-		return change(filepath.Join(snapshot, "meta.json"), cut)
+		return changeFile(filepath.Join(snapshot, "meta.json"), cut)
 	case SnapshotCut:
-		return change(filepath.Join(snapshot, "state.bin"), cut)
+		return changeFile(filepath.Join(snapshot, "state.bin"), cut)
 	default:
-		return change(filepath.Join(snapshot, "state.bin"), func(b []byte) []byte {
+		return changeFile(filepath.Join(snapshot, "state.bin"), func(b []byte) []byte {
 			b[r.IntN(len(b))] ^= 1 << r.IntN(8)
 			return b
 		})
@@ -240,7 +240,7 @@ func newestSnapshot(folder string) (path string, err error) {
 	return path, err
 }
 
-func change(path string, how func([]byte) []byte) error {
+func changeFile(path string, how func([]byte) []byte) error {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s", ErrNothingToDamage, path)

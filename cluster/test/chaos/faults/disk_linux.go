@@ -100,11 +100,11 @@ func fill(path string, left uint64) error {
 	if err := unix.Fstatfs(int(f.Fd()), &s); err != nil {
 		return fmt.Errorf("fill the disk: %w", err)
 	}
-	room := int64(s.Bavail)*s.Bsize - int64(left) //nolint:gosec // a disk in memory
-	if room <= 0 {
+	bytesToWrite := int64(s.Bavail)*s.Bsize - int64(left) //nolint:gosec // a disk in memory
+	if bytesToWrite <= 0 {
 		return nil
 	}
-	if _, err := io.CopyN(f, zeroes{}, room); err != nil && !errors.Is(err, unix.ENOSPC) {
+	if _, err := io.CopyN(f, zeroes{}, bytesToWrite); err != nil && !errors.Is(err, unix.ENOSPC) {
 		return fmt.Errorf("fill the disk: %w", err)
 	}
 	return nil

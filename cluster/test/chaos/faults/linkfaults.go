@@ -72,7 +72,7 @@ func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
 // differently. r determines the details.
 func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 	by := time.Duration(5+r.IntN(400)) * time.Millisecond
-	what := drawWay(r)
+	what := drawTrafficSelector(r)
 	how := s.Links.Delay
 	text := "by "
 	if r.IntN(2) == 0 {
@@ -81,41 +81,43 @@ func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 	}
 	delay := func(from, to int) func() { return how(from, to, by) }
 	return linkFault(fmt.Sprintf("delay traffic %s %s, %s%s", what, NodeName(i), text, by), func() []func() {
-		return s.Links.along(what, i, delay)
+		return s.Links.forTraffic(what, i, delay)
 	})
 }
 
 // LosePackets loses between 5 and 50 percent of the packets to a member, from it, or both. r determines the details.
 func (s Cluster) LosePackets(i int, r *rand.Rand) Fault {
 	percent := 5 + r.IntN(46)
-	what := drawWay(r)
+	what := drawTrafficSelector(r)
 	lose := func(from, to int) func() { return s.Links.Lose(from, to, percent) }
 	return linkFault(fmt.Sprintf("lose %d%% of the packets %s %s", percent, what, NodeName(i)), func() []func() {
-		return s.Links.along(what, i, lose)
+		return s.Links.forTraffic(what, i, lose)
 	})
 }
 
 // LoseLargePackets loses the large packets from a member, or to and from it. r determines which.
 func (s Cluster) LoseLargePackets(i int, r *rand.Rand) Fault {
-	what := []way{outgoing, bothWays}[r.IntN(2)]
+	what := []trafficSelector{outgoing, bothWays}[r.IntN(2)]
 	return linkFault(fmt.Sprintf("lose the large packets %s %s", what, NodeName(i)), func() []func() {
-		return s.Links.along(what, i, s.Links.LoseLarge)
+		return s.Links.forTraffic(what, i, s.Links.LoseLarge)
 	})
 }
 
-// way selects the traffic to a member, from it, or both.
-type way string
+// trafficSelector selects the traffic to a member, from it, or both.
+type trafficSelector string
 
 const (
-	incoming way = "to"
-	outgoing way = "from"
-	bothWays way = "to and from"
+	incoming trafficSelector = "to"
+	outgoing trafficSelector = "from"
+	bothWays trafficSelector = "to and from"
 )
 
-func drawWay(r *rand.Rand) way { return []way{incoming, outgoing, bothWays}[r.IntN(3)] }
+func drawTrafficSelector(r *rand.Rand) trafficSelector {
+	return []trafficSelector{incoming, outgoing, bothWays}[r.IntN(3)]
+}
 
-// along calls do for this traffic of a member.
-func (l *Links) along(w way, i int, do func(from, to int) (undo func())) (all []func()) {
+// forTraffic calls do for this traffic of a member.
+func (l *Links) forTraffic(w trafficSelector, i int, do func(from, to int) (undo func())) (all []func()) {
 	if w != outgoing {
 		all = append(all, l.to(i, do)...)
 	}

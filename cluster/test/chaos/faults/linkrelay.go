@@ -28,7 +28,7 @@ func (l *Links) accept(listener net.Listener, member int, to string) {
 			caller := l.callerOf(conn)
 			call := direction{caller, member}
 			if (caller != Pods || l.forPods) && l.await(call, call, direction{member, caller}) == nil {
-				l.join(conn, caller, member, to)
+				l.relay(conn, caller, member, to)
 			}
 		})
 	}
@@ -50,10 +50,10 @@ func (l *Links) callerOf(conn net.Conn) int {
 	return Pods
 }
 
-// join forwards data in both directions until one end is closed.
-func (l *Links) join(conn net.Conn, caller, member int, to string) {
+// relay forwards data in both directions until one end is closed.
+func (l *Links) relay(conn net.Conn, caller, member int, to string) {
 	d := direction{caller, member}
-	forget, ok := l.admit(conn, d)
+	forget, ok := l.allowConnection(conn, d)
 	defer forget()
 	var far net.Conn
 	if ok {
@@ -87,10 +87,10 @@ const maxPackets = 256
 // forward forwards data in order until one connection is closed, then closes both. If there was no data, it returns why reading ended.
 func (l *Links) forward(to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
 	packets := make(chan packet, maxPackets)
-	gone := make(chan struct{})
+	writerDone := make(chan struct{})
 	var both sync.WaitGroup
 	both.Go(func() {
-		defer close(gone)
+		defer close(writerDone)
 		defer func() {
 			_ = to.Close()
 			_ = from.Close()
@@ -111,7 +111,7 @@ func (l *Links) forward(to, from net.Conn, call, d direction, delay func(d direc
 		if n > 0 {
 			select {
 			case packets <- packet{text[:n], time.Now().Add(delay(d, share))}:
-			case <-gone:
+			case <-writerDone:
 			}
 		}
 		if err != nil {

@@ -134,8 +134,8 @@ func (l *Links) noteRefusal(d direction) {
 	l.refused[d] = append(l.refused[d], time.Now())
 }
 
-// admit reports whether the connection may pass. forget must be called when it has ended.
-func (l *Links) admit(conn net.Conn, d direction) (forget func(), ok bool) {
+// allowConnection reports whether the connection may pass. forget must be called when it has ended.
+func (l *Links) allowConnection(conn net.Conn, d direction) (forget func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns[conn] = d

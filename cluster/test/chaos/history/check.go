@@ -19,7 +19,7 @@ func Linearizable(ops []Op, limit time.Duration, picture string) (found []string
 	if result != porcupine.Illegal {
 		return nil, result == porcupine.Ok
 	}
-	found = illegal(all)
+	found = nonLinearizablePods(all)
 	if picture == "" {
 		return found, true
 	}
@@ -41,8 +41,8 @@ func draw(info porcupine.LinearizationInfo, picture string) error {
 	return nil
 }
 
-// illegal returns the pods whose history is not linearizable, with the first operation that shows it.
-func illegal(all []porcupine.Operation) (found []string) {
+// nonLinearizablePods returns the pods whose history is not linearizable, with the first operation that shows it.
+func nonLinearizablePods(all []porcupine.Operation) (found []string) {
 	for _, part := range byPod(all) {
 		if porcupine.CheckOperations(model, part) {
 			continue

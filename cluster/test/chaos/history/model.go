@@ -14,8 +14,8 @@ type phase uint8
 const (
 	nothing phase = iota
 	held
-	resting
-	proven // resting with proof: can end at any time
+	quarantined
+	proven // quarantined with proof: can end at any time
 )
 
 // podState is the model's state of one pod name. It must be comparable.
@@ -119,7 +119,7 @@ func (n podState) observe(h *Holding) (podState, bool) {
 	}
 	switch n.phase {
 	case nothing, proven: // no previous holder can sign any more
-	case held, resting: // it can have more keys, or hold them again
+	case held, quarantined: // it can have more keys, or hold them again
 		if n.uid != h.UID || !strings.HasPrefix(keys, n.keys) {
 			return n, false
 		}
@@ -138,7 +138,7 @@ func phaseOf(h *Holding) phase {
 	case h.Proven:
 		return proven
 	case h.Resting:
-		return resting
+		return quarantined
 	}
 	return held
 }
@@ -168,7 +168,7 @@ func (n podState) release(o Op) (podState, bool) {
 		return n, true
 	}
 	if n.phase == held {
-		n.phase = resting
+		n.phase = quarantined
 		n.fence = o.Fence + 1
 		n.exact = false
 	} else {
@@ -183,7 +183,7 @@ func (n podState) release(o Op) (podState, bool) {
 
 // wronglyRejected reports whether a release should not have been rejected.
 func (n podState) wronglyRejected(o Op) bool {
-	mine := n.uid == o.UID && (n.phase == held || n.phase == resting)
+	mine := n.uid == o.UID && (n.phase == held || n.phase == quarantined)
 	switch o.Why {
 	case NotFound:
 		return mine
@@ -194,7 +194,7 @@ func (n podState) wronglyRejected(o Op) bool {
 }
 
 func (n podState) String() string {
-	text := map[phase]string{nothing: "nothing", held: "held", resting: "resting", proven: "resting with proof"}[n.phase]
+	text := map[phase]string{nothing: "nothing", held: "held", quarantined: "resting", proven: "quarantined with proof"}[n.phase]
 	if n.phase != nothing {
 		text += " by " + brief(n.uid)
 	}

@@ -35,16 +35,16 @@ func CheckReads(ops []Op) []string {
 	return found
 }
 
-type place struct {
+type podAtIndex struct {
 	pod   string
 	index uint64
 }
 
 // sameIndexSameAnswer checks that all nodes have the same state at the same index.
 func sameIndexSameAnswer(reads []Op) (found []string) {
-	first := map[place]Op{}
+	first := map[podAtIndex]Op{}
 	for _, o := range reads {
-		at := place{o.Pod, o.Index}
+		at := podAtIndex{o.Pod, o.Index}
 		other, known := first[at]
 		switch {
 		case !known:
@@ -100,7 +100,7 @@ func fencesAreUnique(ops []Op) (found []string) {
 func nodesGoForward(reads []Op) (found []string) {
 	sorted := slices.Clone(reads)
 	slices.SortFunc(sorted, func(a, b Op) int { return cmp.Compare(a.Begin, b.Begin) })
-	ended := newHighest[int]()
+	ended := newHighestRead[int]()
 	for _, o := range sorted {
 		if o.PID == 0 {
 			continue
@@ -117,7 +117,7 @@ func nodesGoForward(reads []Op) (found []string) {
 func latestIsSeen(reads []Op) (found []string) {
 	sorted := slices.Clone(reads)
 	slices.SortFunc(sorted, func(a, b Op) int { return cmp.Compare(a.Begin, b.Begin) })
-	ended := newHighest[string]()
+	ended := newHighestRead[string]()
 	for _, o := range sorted {
 		if before, known := ended.by("", o.Begin); known && o.Kind == Read && before.Index > o.Index {
 			found = append(found, fmt.Sprintf("a linearizable read is outdated: %s; then %s", before, o))
@@ -146,20 +146,20 @@ func nothingFromTheFuture(ops []Op) (found []string) {
 	return found
 }
 
-// highest finds the read with the highest index that had ended at a given time. Operations and times
+// highestRead finds the read with the highest index that had ended at a given time. Operations and times
 // must be sorted by begin.
-type highest[K comparable] struct {
+type highestRead[K comparable] struct {
 	pending map[K][]Op // not ended at the last given time
 	best    map[K]Op
 }
 
-func newHighest[K comparable]() highest[K] {
-	return highest[K]{pending: map[K][]Op{}, best: map[K]Op{}}
+func newHighestRead[K comparable]() highestRead[K] {
+	return highestRead[K]{pending: map[K][]Op{}, best: map[K]Op{}}
 }
 
-func (h highest[K]) add(key K, o Op) { h.pending[key] = append(h.pending[key], o) }
+func (h highestRead[K]) add(key K, o Op) { h.pending[key] = append(h.pending[key], o) }
 
-func (h highest[K]) by(key K, at time.Duration) (Op, bool) {
+func (h highestRead[K]) by(key K, at time.Duration) (Op, bool) {
 	h.pending[key] = slices.DeleteFunc(h.pending[key], func(o Op) bool {
 		if o.End >= at {
 			return false

@@ -21,11 +21,11 @@ type audit struct {
 	deposits []wire.Deposit
 	accounts []wire.FundingAccount
 
-	events   map[string]int            // by public key
-	byTx     map[common.Hash]deposited // by transaction
-	claimed  map[string]wire.Deposit   // by hash of the attempt, as text
-	changed  map[common.Hash]bool      // transactions of stake changes
-	toppedUp *big.Int                  // wei
+	events   map[string]int               // by public key
+	byTx     map[common.Hash]depositEvent // by transaction
+	claimed  map[string]wire.Deposit      // by hash of the attempt, as text
+	changed  map[common.Hash]bool         // transactions of stake changes
+	toppedUp *big.Int                     // wei
 	found    []string
 }
 
@@ -34,7 +34,7 @@ type audit struct {
 func Violations(l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccount, changes ...wire.StakeChange) []string {
 	a := &audit{
 		ledger: l, deposits: deposits, accounts: accounts,
-		events: map[string]int{}, byTx: map[common.Hash]deposited{}, claimed: map[string]wire.Deposit{},
+		events: map[string]int{}, byTx: map[common.Hash]depositEvent{}, claimed: map[string]wire.Deposit{},
 	}
 	a.auditChanges(changes)
 	for _, d := range deposits {
@@ -78,7 +78,7 @@ func (l *Ledger) Forgotten(keys []wire.Key) (found []string) {
 	return found
 }
 
-func (a *audit) note(format string, args ...any) {
+func (a *audit) addViolation(format string, args ...any) {
 	a.found = append(a.found, fmt.Sprintf(format, args...))
 }
 
@@ -88,13 +88,13 @@ func (a *audit) auditEvents() {
 	for _, e := range a.ledger.deposits {
 		d, ok := a.claimed[e.tx.Hex()]
 		if !ok || d.Pubkey != e.pubkey {
-			a.note("transaction %s deposited for %s but is not a logged attempt", e.tx, e.pubkey)
+			a.addViolation("transaction %s deposited for %s but is not a logged attempt", e.tx, e.pubkey)
 		}
 		if e.gwei != stakeGwei {
-			a.note("%s has a deposit of %d gwei, not %d", e.pubkey, e.gwei, uint64(stakeGwei))
+			a.addViolation("%s has a deposit of %d gwei, not %d", e.pubkey, e.gwei, uint64(stakeGwei))
 		}
 		if a.ledger.poolWith(e.credentials) == "" {
-			a.note("%s was deposited with credentials %s, not those of a pool", e.pubkey, e.credentials)
+			a.addViolation("%s was deposited with credentials %s, not those of a pool", e.pubkey, e.credentials)
 		}
 	}
 }
@@ -103,20 +103,20 @@ func (a *audit) auditEvents() {
 func (a *audit) auditPayments() {
 	for i, p := range a.ledger.payments {
 		if p.nonce != uint64(i) {
-			a.note("transaction %d of the account has nonce %d", i, p.nonce)
+			a.addViolation("transaction %d of the account has nonce %d", i, p.nonce)
 		}
 		d, logged := a.claimed[p.hash.Hex()]
 		event, paid := a.byTx[p.hash]
 		switch {
 		case a.changed[p.hash]:
 		case !logged:
-			a.note("nonce %d was used by transaction %s, which is not a logged attempt", p.nonce, p.hash)
+			a.addViolation("nonce %d was used by transaction %s, which is not a logged attempt", p.nonce, p.hash)
 		case p.failed:
-			a.note("nonce %d was used by transaction %s, which was reverted", p.nonce, p.hash)
+			a.addViolation("nonce %d was used by transaction %s, which was reverted", p.nonce, p.hash)
 		case !p.toStakes || p.wei.Cmp(weiOf(1)) != 0:
-			a.note("transaction %s pays %s wei instead of one deposit to the deposit contract", p.hash, p.wei)
+			a.addViolation("transaction %s pays %s wei instead of one deposit to the deposit contract", p.hash, p.wei)
 		case !paid || event.pubkey != d.Pubkey:
-			a.note("transaction %s made no deposit for %s", p.hash, d.Pubkey)
+			a.addViolation("transaction %s made no deposit for %s", p.hash, d.Pubkey)
 		}
 	}
 }
@@ -127,26 +127,26 @@ func (a *audit) auditDeposits() {
 	owner := map[int64]string{}
 	for _, d := range a.deposits {
 		if d.State != wire.DepositStateFinal {
-			a.note("the deposit for %s is %s, not final", d.Pubkey, d.State)
+			a.addViolation("the deposit for %s is %s, not final", d.Pubkey, d.State)
 		}
 		for _, l := range d.Losses {
-			a.note("the deposit for %s counts nonce %d as lost: %s", d.Pubkey, l.Nonce, l.Reason)
+			a.addViolation("the deposit for %s counts nonce %d as lost: %s", d.Pubkey, l.Nonce, l.Reason)
 		}
 		for _, attempt := range d.Attempts {
 			if attempt.Nonce != d.Nonce {
-				a.note("the deposit for %s has attempts at the nonces %d and %d", d.Pubkey, d.Nonce, attempt.Nonce)
+				a.addViolation("the deposit for %s has attempts at the nonces %d and %d", d.Pubkey, d.Nonce, attempt.Nonce)
 			}
 		}
 		if other, twice := owner[d.Nonce]; twice && len(d.Attempts) > 0 {
-			a.note("%s and %s have the same nonce %d", other, d.Pubkey, d.Nonce)
+			a.addViolation("%s and %s have the same nonce %d", other, d.Pubkey, d.Nonce)
 		}
 		if len(d.Attempts) > 0 {
 			owner[d.Nonce] = d.Pubkey
 		}
 		if a.events[d.Pubkey] == 0 {
-			a.note("the chain has no deposit for %s", d.Pubkey)
+			a.addViolation("the chain has no deposit for %s", d.Pubkey)
 		} else if e, ok := a.byTx[common.HexToHash(d.TxHash)]; !ok || e.pubkey != d.Pubkey {
-			a.note("the deposit for %s has the wrong transaction %s in the state", d.Pubkey, d.TxHash)
+			a.addViolation("the deposit for %s has the wrong transaction %s in the state", d.Pubkey, d.TxHash)
 		}
 	}
 }
@@ -154,17 +154,17 @@ func (a *audit) auditDeposits() {
 // auditAccount compares the next nonce with the chain.
 func (a *audit) auditAccount() {
 	if len(a.accounts) != 1 {
-		a.note("the state has %d funding accounts, not 1", len(a.accounts))
+		a.addViolation("the state has %d funding accounts, not 1", len(a.accounts))
 		return
 	}
 	account := a.accounts[0]
 	l := a.ledger
 	if account.FirstNonce != 0 || len(account.GivenUp) != 0 || account.Stop.Reason != "" {
-		a.note("the account started at nonce %d, skipped %v, is stopped: %q", account.FirstNonce, account.GivenUp, account.Stop.Reason)
+		a.addViolation("the account started at nonce %d, skipped %v, is stopped: %q", account.FirstNonce, account.GivenUp, account.Stop.Reason)
 	}
 	next := uint64(account.NextNonce) //nolint:gosec // never negative
 	if next != l.latest || next != l.pending || next != uint64(len(l.payments)) {
-		a.note("the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
+		a.addViolation("the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
 			next, l.latest, l.pending, len(l.payments))
 	}
 }
@@ -179,10 +179,10 @@ func (a *audit) auditMoney() {
 		left.Sub(left, p.feeWei)
 	}
 	if left.Cmp(a.ledger.balance) != 0 {
-		a.note("the account has %s wei instead of %s", a.ledger.balance, left)
+		a.addViolation("the account has %s wei instead of %s", a.ledger.balance, left)
 	}
 	if want := new(big.Int).Add(weiOf(len(a.deposits)), a.toppedUp); a.ledger.stake.Cmp(want) != 0 {
-		a.note("the deposit contract has %s wei instead of %s", a.ledger.stake, want)
+		a.addViolation("the deposit contract has %s wei instead of %s", a.ledger.stake, want)
 	}
 }
 

@@ -35,7 +35,7 @@ func balanced() (*Ledger, *state) {
 		key := pubkey(i)
 		hash := txHash(i)
 		l.payments = append(l.payments, payment{hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee)})
-		l.deposits = append(l.deposits, deposited{pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash})
+		l.deposits = append(l.deposits, depositEvent{pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash})
 		said.Deposits = append(said.Deposits, wire.Deposit{
 			Pubkey: key, State: wire.DepositStateFinal, Nonce: int64(i), TxHash: hash.Hex(),
 			Attempts: []wire.Attempt{{Nonce: int64(i), TxHash: hash.Hex()}},
@@ -138,7 +138,7 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 	// pay adds a top-up of one more stake.
 	pay := func(l *Ledger, said *state, tx common.Hash) {
 		l.payments = append(l.payments, payment{hash: tx, nonce: l.latest, toStakes: true, wei: weiOf(1), feeWei: new(big.Int)})
-		l.deposits = append(l.deposits, deposited{pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx})
+		l.deposits = append(l.deposits, depositEvent{pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx})
 		l.balance.Sub(l.balance, weiOf(1))
 		l.stake.Add(l.stake, weiOf(1))
 		l.latest++

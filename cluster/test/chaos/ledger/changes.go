@@ -31,16 +31,16 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 		switch {
 		case s.State == wire.StakeChangeStateFailed && len(s.Attempts) == 0: // never signed
 		case s.State != wire.StakeChangeStateFinal:
-			a.note("stake change %s is %s, not final: %s", s.ID, s.State, s.Reason)
+			a.addViolation("stake change %s is %s, not final: %s", s.ID, s.State, s.Reason)
 		case len(paid) != 1 || paid[0].failed || paid[0].hash.Hex() != s.TxHash:
-			a.note("stake change %s is final in transaction %s, but the chain has %d of its transactions, or reverted it", s.ID, s.TxHash, len(paid))
+			a.addViolation("stake change %s is final in transaction %s, but the chain has %d of its transactions, or reverted it", s.ID, s.TxHash, len(paid))
 		case !a.executes(paid[0], s.Operation):
-			a.note("transaction %s is not stake change %s: %+v", s.TxHash, s.ID, s.Operation)
+			a.addViolation("transaction %s is not stake change %s: %+v", s.TxHash, s.ID, s.Operation)
 		}
 	}
-	rest := *a.ledger
-	rest.deposits = slices.DeleteFunc(slices.Clone(rest.deposits), func(e deposited) bool { return a.changed[e.tx] })
-	a.ledger = &rest
+	remaining := *a.ledger
+	remaining.deposits = slices.DeleteFunc(slices.Clone(remaining.deposits), func(e depositEvent) bool { return a.changed[e.tx] })
+	a.ledger = &remaining
 }
 
 // executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its DepositEvent.
@@ -51,7 +51,7 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	case wire.StakeOperationKindTopUp:
 		a.toppedUp.Add(a.toppedUp, p.wei)
 		//nolint:gosec // positive
-		event := deposited{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash}
+		event := depositEvent{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash}
 		return p.toStakes && slices.Contains(a.ledger.deposits, event)
 	case wire.StakeOperationKindConsolidation:
 		contract = params.ConsolidationQueueAddress

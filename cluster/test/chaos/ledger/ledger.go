@@ -33,7 +33,7 @@ type Ledger struct {
 	latest, pending uint64
 	payments        []payment // of the account, in order
 	// deposits and stake are without those of the other payer, who has sent othersGwei and may have more in geth's pool.
-	deposits   []deposited
+	deposits   []depositEvent
 	othersGwei uint64
 	payerBusy  bool
 	othersKeys []string          // for which the other payer has made a deposit
@@ -52,8 +52,8 @@ type payment struct {
 	failed   bool
 }
 
-// deposited is a DepositEvent.
-type deposited struct {
+// depositEvent is a DepositEvent.
+type depositEvent struct {
 	pubkey, credentials string // hex with 0x
 	gwei                uint64
 	tx                  common.Hash
@@ -175,7 +175,7 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 			r.ledger.othersKeys = append(r.ledger.othersKeys, hexutil.Encode(event[:48]))
 			continue
 		}
-		r.ledger.deposits = append(r.ledger.deposits, deposited{
+		r.ledger.deposits = append(r.ledger.deposits, depositEvent{
 			pubkey: hexutil.Encode(event[:48]), credentials: hexutil.Encode(event[48:80]), gwei: gwei, tx: tx.Hash(),
 		})
 	}

@@ -17,7 +17,7 @@ func TestPaymentBeyondALimitIsFound(t *testing.T) {
 		l := &Ledger{}
 		for i := range int(most) + 1 {
 			require.Empty(t, l.Overpaid(nil))
-			l.deposits = append(l.deposits, deposited{pubkey: pubkey(i), credentials: credentialsOf(pool)})
+			l.deposits = append(l.deposits, depositEvent{pubkey: pubkey(i), credentials: credentialsOf(pool)})
 		}
 		require.Len(t, l.Overpaid(nil), 1, pool)
 	}
@@ -43,17 +43,17 @@ func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 
 func TestSecondStakeIsFoundWithoutANodesState(t *testing.T) {
 	t.Parallel()
-	stake := deposited{pubkey: pubkey(0), gwei: stakeGwei}
-	topUp := deposited{pubkey: pubkey(0), gwei: stakeGwei / 16}
-	require.Empty(t, (&Ledger{deposits: []deposited{stake, topUp}}).Overpaid(nil))
-	require.Len(t, (&Ledger{deposits: []deposited{stake, topUp, stake}}).Overpaid(nil), 1)
+	stake := depositEvent{pubkey: pubkey(0), gwei: stakeGwei}
+	topUp := depositEvent{pubkey: pubkey(0), gwei: stakeGwei / 16}
+	require.Empty(t, (&Ledger{deposits: []depositEvent{stake, topUp}}).Overpaid(nil))
+	require.Len(t, (&Ledger{deposits: []depositEvent{stake, topUp, stake}}).Overpaid(nil), 1)
 }
 
 func TestOtherPayerLosesOnlyKeysWithoutAValidDeposit(t *testing.T) {
 	t.Parallel()
 	l := &Ledger{
 		othersKeys: []string{pubkey(0), pubkey(1)}, owners: map[string]string{pubkey(0): credentialsOf(External)},
-		deposits: []deposited{{pubkey: pubkey(2)}},
+		deposits: []depositEvent{{pubkey: pubkey(2)}},
 	}
 	require.Equal(t, []string{pubkey(1)}, l.LostByOtherPayer())
 }

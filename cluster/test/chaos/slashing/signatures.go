@@ -43,24 +43,24 @@ func (s *Signature) String() string {
 // Signatures are all that were received. They are safe for concurrent use.
 type Signatures struct {
 	mu    sync.Mutex
-	asked map[question]time.Duration
+	asked map[signingRequest]time.Duration
 	byKey map[string][]*Signature
 	// unread are signatures for other messages than blocks and attestations.
 	unread []string
 }
 
-type question struct{ pubkey, message string }
+type signingRequest struct{ pubkey, message string }
 
 // New starts without signatures.
 func New() *Signatures {
-	return &Signatures{asked: map[question]time.Duration{}, byKey: map[string][]*Signature{}}
+	return &Signatures{asked: map[signingRequest]time.Duration{}, byKey: map[string][]*Signature{}}
 }
 
 // Ask records a request before it is sent.
 func (s *Signatures) Ask(pubkey string, message []byte, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	q := question{pubkey, string(message)}
+	q := signingRequest{pubkey, string(message)}
 	if _, repeated := s.asked[q]; !repeated {
 		s.asked[q] = now
 	}
@@ -77,7 +77,7 @@ func (s *Signatures) Add(g Signature) (isNew bool) {
 		s.unread = append(s.unread, fmt.Sprintf("%s signed %s: %v", brief(g.Pubkey), g.Message, err))
 		return false
 	}
-	g.first = s.asked[question{g.Pubkey, string(g.Message)}]
+	g.first = s.asked[signingRequest{g.Pubkey, string(g.Message)}]
 	g.repeat = slices.ContainsFunc(s.byKey[g.Pubkey], func(old *Signature) bool { return old.duty == g.duty })
 	s.byKey[g.Pubkey] = append(s.byKey[g.Pubkey], &g)
 	return !g.repeat

@@ -15,7 +15,7 @@ import (
 )
 
 // writeFiles returns a folder with the files of a pod, for [enterContainer].
-func (m *machine) writeFiles(spec *corev1.PodSpec) (root string) {
+func (m *fakeKubelet) writeFiles(spec *corev1.PodSpec) (root string) {
 	root = m.t.TempDir()
 	hosts := []string{"127.0.0.1 localhost\n"}
 	for pod, address := range m.addresses {
@@ -38,14 +38,14 @@ func (m *machine) writeFiles(spec *corev1.PodSpec) (root string) {
 	return root
 }
 
-func (m *machine) account(name string) map[string]string {
+func (m *fakeKubelet) account(name string) map[string]string {
 	request, err := m.api.CoreV1().ServiceAccounts(release).CreateToken(m.t.Context(), name, &authentication.TokenRequest{},
 		metav1.CreateOptions{})
 	require.NoError(m.t, err)
 	return map[string]string{"token": request.Status.Token, "namespace": release, "ca.crt": string(m.admin.CAData)}
 }
 
-func (m *machine) volume(v *corev1.Volume) map[string]string {
+func (m *fakeKubelet) volume(v *corev1.Volume) map[string]string {
 	switch {
 	case v.ConfigMap != nil:
 		return m.configMap(v.ConfigMap.Name)
@@ -61,7 +61,7 @@ func (m *machine) volume(v *corev1.Volume) map[string]string {
 	return files
 }
 
-func (m *machine) secret(name string) map[string]string {
+func (m *fakeKubelet) secret(name string) map[string]string {
 	secret, err := m.api.CoreV1().Secrets(release).Get(m.t.Context(), name, metav1.GetOptions{})
 	require.NoError(m.t, err)
 	files := map[string]string{}
@@ -71,7 +71,7 @@ func (m *machine) secret(name string) map[string]string {
 	return files
 }
 
-func (m *machine) configMap(name string) map[string]string {
+func (m *fakeKubelet) configMap(name string) map[string]string {
 	found, err := m.api.CoreV1().ConfigMaps(release).Get(m.t.Context(), name, metav1.GetOptions{})
 	require.NoError(m.t, err)
 	return found.Data

@@ -22,7 +22,7 @@ import (
 const nodeName = "machine"
 
 // registerNode makes the API server send port forwards to this process, as keysteward login --kubernetes needs them.
-func (m *machine) registerNode() {
+func (m *fakeKubelet) registerNode() {
 	kubelet := porttest.NewUnstartedServer(m.t, http.HandlerFunc(m.forwardPort))
 	kubelet.StartTLS()
 	m.t.Cleanup(kubelet.Close)
@@ -38,7 +38,7 @@ func (m *machine) registerNode() {
 }
 
 // createPod creates the object from which the API server learns a pod's node.
-func (m *machine) createPod(name string) {
+func (m *fakeKubelet) createPod(name string) {
 	_, err := m.api.CoreV1().Pods(release).Create(m.t.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       corev1.PodSpec{NodeName: nodeName, ServiceAccountName: release, Containers: []corev1.Container{{Name: "c", Image: "none"}}},
@@ -46,7 +46,7 @@ func (m *machine) createPod(name string) {
 	require.NoError(m.t, err)
 }
 
-func (m *machine) forwardPort(w http.ResponseWriter, r *http.Request) {
+func (m *fakeKubelet) forwardPort(w http.ResponseWriter, r *http.Request) {
 	address, found := m.addresses[path.Base(r.URL.Path)]
 	if _, err := httpstream.Handshake(r, w, []string{portforward.PortForwardProtocolV1Name}); err != nil || !found {
 		return

@@ -49,8 +49,8 @@ const (
 	fates
 )
 
-// owners are pods of named pools, and a payer who gets deposit data from the cluster.
-type owners struct {
+// poolOwners are pods of named pools, and a payer who gets deposit data from the cluster.
+type poolOwners struct {
 	cluster *testCluster
 	seen    *observations
 	seed    *validator.Seed // with which a thief signs
@@ -64,14 +64,14 @@ type owners struct {
 	found []string
 }
 
-// newOwners creates the pools.
-func newOwners(ctx context.Context, s *testCluster, seen *observations) (*owners, error) {
-	o := &owners{cluster: s, seen: seen}
-	words, err := os.ReadFile(s.Nodes.MnemonicFile())
+// newPoolOwners creates the pools.
+func newPoolOwners(ctx context.Context, s *testCluster, seen *observations) (*poolOwners, error) {
+	o := &poolOwners{cluster: s, seen: seen}
+	mnemonicText, err := os.ReadFile(s.Nodes.MnemonicFile())
 	if err != nil {
 		return nil, fmt.Errorf("mnemonic: %w", err)
 	}
-	mnemonic, err := validator.ParseMnemonic(string(words))
+	mnemonic, err := validator.ParseMnemonic(string(mnemonicText))
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func newOwners(ctx context.Context, s *testCluster, seen *observations) (*owners
 }
 
 // toLeader tries each node once.
-func (o *owners) toLeader(ctx context.Context, method, path string, body, into any) (err error) {
+func (o *poolOwners) toLeader(ctx context.Context, method, path string, body, into any) (err error) {
 	encoded, _ := json.Marshal(body) //nolint:errchkjson // types of the API
 	apis := o.cluster.Nodes.APIs()
 	first := max(0, int(o.seen.leader.Load()))
@@ -104,7 +104,7 @@ func (o *owners) toLeader(ctx context.Context, method, path string, body, into a
 }
 
 // askForKeys lets pods ask in turn. Their names begin with that of their pool, and they never release a key.
-func (o *owners) askForKeys(ctx context.Context) {
+func (o *poolOwners) askForKeys(ctx context.Context) {
 	for n := 0; sleep.For(ctx, ownerGap) == nil; n++ {
 		for _, pool := range []string{ledger.Limited, ledger.External} {
 			name := fmt.Sprintf("%s.%d", pool, n%ownerPods)
@@ -129,7 +129,7 @@ type payment struct {
 }
 
 // pay gets batches of deposit data, repeating each until it is answered, and pays.
-func (o *owners) pay(ctx context.Context, r *rand.Rand) {
+func (o *poolOwners) pay(ctx context.Context, r *rand.Rand) {
 	var queue []payment
 	for batch, next := 0, time.Now(); sleep.For(ctx, operatorGap) == nil; {
 		var page wire.DepositDataPage
@@ -139,8 +139,8 @@ func (o *owners) pay(ctx context.Context, r *rand.Rand) {
 		if due && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {
 			batch++
 			next = time.Now().Add(batchGap)
-			for fate, d := range page.Deposits {
-				queue = append(queue, o.plan(d, fate, r)...)
+			for scenario, d := range page.Deposits {
+				queue = append(queue, o.plan(d, scenario, r)...)
 			}
 		}
 		failed := false // later payments wait: their order decides who owns a key
@@ -155,13 +155,13 @@ func (o *owners) pay(ctx context.Context, r *rand.Rand) {
 }
 
 // send completes the request even if the context ends. Otherwise the payment could arrive during the audit.
-func (o *owners) send(ctx context.Context, p payment) error {
+func (o *poolOwners) send(ctx context.Context, p payment) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), workTime)
 	defer cancel()
 	return ledger.Pay(ctx, o.cluster.chain, p.data)
 }
 
-func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {
+func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []payment {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if slices.ContainsFunc(o.files, func(d wire.DepositData) bool { return d.Pubkey == file.Pubkey }) {
@@ -177,10 +177,10 @@ func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {
 		d.Verify(devchain.ForkVersion) != nil {
 		o.found = append(o.found, fmt.Sprintf("wrong deposit data: %+v", file))
 	}
-	late := time.Now().Add(about(r, latePayment))
+	late := time.Now().Add(randomDuration(r, latePayment))
 	stolen := d
 	stolen.Credentials = validator.AddressCredentials([20]byte{6})
-	switch fate {
+	switch scenario {
 	case paidLate:
 		return []payment{{data: d, due: late}}
 	case paidTwice:
@@ -197,7 +197,7 @@ func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {
 }
 
 // forge signs with the secret of a new key. Its index is near the number of known files, unless answers were lost.
-func (o *owners) forge(d validator.DepositData) validator.Signature {
+func (o *poolOwners) forge(d validator.DepositData) validator.Signature {
 	for n := len(o.files) - 1; n < 2*len(o.files)+100; n++ {
 		//nolint:gosec // not negative
 		if secret, err := o.seed.SigningKey(fsm.FirstOfferedIndex + uint64(n)); err == nil && secret.PublicKey() == d.PublicKey {
@@ -208,7 +208,7 @@ func (o *owners) forge(d validator.DepositData) validator.Signature {
 	return d.Signature
 }
 
-func (o *owners) offered() (pubkeys []string) {
+func (o *poolOwners) offered() (pubkeys []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, d := range o.files {
@@ -219,7 +219,7 @@ func (o *owners) offered() (pubkeys []string) {
 
 // repair is what an admin does after a restore: register all deposit data, name the pools of adopted keys by their credentials,
 // and confirm that they run nowhere else. It can be repeated.
-func (o *owners) repair(ctx context.Context, operator *client.Client) error {
+func (o *poolOwners) repair(ctx context.Context, operator *client.Client) error {
 	o.mu.Lock()
 	files := slices.Clone(o.files)
 	o.mu.Unlock()
@@ -236,7 +236,7 @@ func (o *owners) repair(ctx context.Context, operator *client.Client) error {
 	return o.placeAdopted(ctx, operator)
 }
 
-func (o *owners) placeAdopted(ctx context.Context, operator *client.Client) error {
+func (o *poolOwners) placeAdopted(ctx context.Context, operator *client.Client) error {
 	chain, err := o.cluster.ledger.Read(ctx)
 	if err != nil {
 		return err
@@ -257,30 +257,30 @@ func (o *owners) placeAdopted(ctx context.Context, operator *client.Client) erro
 }
 
 // overpaid returns the violations that do not end by waiting.
-func (o *owners) overpaid(chain *ledger.Ledger) []string {
-	found := summary(chain.Overpaid(o.offered()))
+func (o *poolOwners) overpaid(chain *ledger.Ledger) []string {
+	found := limitViolations(chain.Overpaid(o.offered()))
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return append(found, summary(o.found)...)
+	return append(found, limitViolations(o.found)...)
 }
 
 // mismatches compares a node's keys, and the pods that have them, with the chain.
-func (o *owners) mismatches(chain *ledger.Ledger, said nodeState) []string {
+func (o *poolOwners) mismatches(chain *ledger.Ledger, state nodeState) []string {
 	var wrong []string
-	for _, a := range slices.Concat(said.Allocations, said.Shares) {
+	for _, a := range slices.Concat(state.Allocations, state.Shares) {
 		for _, key := range a.Keys {
 			if pool, _ := chain.PoolOf(key); pool != poolOfPod(a.Pod) {
 				wrong = append(wrong, fmt.Sprintf("pod %s has %s, which by the chain is of pool %q", a.Pod, key, pool))
 			}
 		}
 	}
-	return append(summary(wrong), summary(chain.Mismatches(said.Keys, o.offered()))...)
+	return append(limitViolations(wrong), limitViolations(chain.Mismatches(state.Keys, o.offered()))...)
 }
 
 // poolFigures counts the keys of named pools by state.
-func poolFigures(said nodeState) string {
+func poolFigures(state nodeState) string {
 	count := map[string]int{}
-	for _, k := range said.Keys {
+	for _, k := range state.Keys {
 		if k.Pool != "" {
 			count[fmt.Sprintf("%s %s", k.Pool, k.State)]++
 		}

@@ -23,34 +23,34 @@ import (
 
 const (
 	reportGap = 400 * time.Millisecond
-	// moodTime is the mean time for which a pod works, hangs or lies. The leader suspects it after three seconds without a report.
-	moodTime = 4 * time.Second
+	// stateTime is the mean time for which a pod works, hangs or lies. The leader suspects it after three seconds without a report.
+	stateTime = 4 * time.Second
 )
 
-var errCopies = overdue("keys of shared pools lack copies, or do not sign")
+var errCopies = overdueError("keys of shared pools lack copies, or do not sign")
 
-// sharers are the pods of shared pools: proxy and validator client in one.
-type sharers struct {
+// sharedPods are the pods of shared pools: proxy and validator client in one.
+type sharedPods struct {
 	validators *validators
 	// calm makes all pods work from now on.
 	calm atomic.Bool
 
-	mu     sync.Mutex
-	loaded map[string][]string      // by the name of a pod that works
-	keys   []string                 // of all pools
-	gone   map[string]time.Duration // by UID: when the pod had certainly left
-	lives  int
+	mu          sync.Mutex
+	loaded      map[string][]string      // by the name of a pod that works
+	keys        []string                 // of all pools
+	leftAt      map[string]time.Duration // by UID: when the pod had certainly left
+	podsStarted int
 }
 
-// sharerNames has more pods than copies, so that keys move.
-func sharerNames() []string {
+// sharedPodNames has more pods than copies, so that keys move.
+func sharedPodNames() []string {
 	return []string{ledger.Shared + ".0", ledger.Shared + ".1", ledger.Shared + ".2", ledger.Shared + ".3", ledger.SharedToo + ".0"}
 }
 
-// sharer is one life of a pod.
-type sharer struct {
+// sharedPod is one life of a pod.
+type sharedPod struct {
 	*validatorClient
-	all    *sharers
+	all    *sharedPods
 	asking errgroup.Group
 	share  wire.PoolShare
 	known  string // version of the loaded keys that the leader has
@@ -59,23 +59,23 @@ type sharer struct {
 	unanswered bool
 }
 
-func (s *sharers) run(ctx context.Context, p *pod) {
+func (s *sharedPods) run(ctx context.Context, p *pod) {
 	for ctx.Err() == nil {
-		one := &sharer{validatorClient: s.validators.newClient(p, p.newUID(), nil), all: s}
+		one := &sharedPod{validatorClient: s.validators.newClient(p, p.newUID(), nil), all: s}
 		one.asking.SetLimit(maxRequests)
-		one.live(ctx)
+		one.simulate(ctx)
 		_ = one.asking.Wait() // never fails
 		one.signer.Close()
 		s.mu.Lock()
-		s.lives++
+		s.podsStarted++
 		delete(s.loaded, p.name)
 		s.mu.Unlock()
 	}
 }
 
-func (p *sharer) live(ctx context.Context) {
+func (p *sharedPod) simulate(ctx context.Context) {
 	for ctx.Err() == nil {
-		p.spend(ctx, about(p.r, moodTime), wire.PoolPodReportStateClientUp, true)
+		p.stayInState(ctx, randomDuration(p.r, stateTime), wire.PoolPodReportStateClientUp, true)
 		if p.all.calm.Load() {
 			continue
 		}
@@ -83,15 +83,15 @@ func (p *sharer) live(ctx context.Context) {
 		case 0: // is killed
 			return
 		case 1: // its proxy hangs, and its client goes on
-			p.spend(ctx, about(p.r, moodTime), "", true)
+			p.stayInState(ctx, randomDuration(p.r, stateTime), "", true)
 		case 2:
-			p.spend(ctx, about(p.r, moodTime), wire.PoolPodReportStateClientDown, false)
+			p.stayInState(ctx, randomDuration(p.r, stateTime), wire.PoolPodReportStateClientDown, false)
 		case 3: // claims to attest, for longer than the leader believes it
-			p.spend(ctx, 2*moodTime, wire.PoolPodReportStateClientUp, false)
+			p.stayInState(ctx, 2*stateTime, wire.PoolPodReportStateClientUp, false)
 			p.leave(ctx)
 			return
 		default:
-			p.spend(ctx, about(p.r, lateTime), wire.PoolPodReportStatePodLeaving, true)
+			p.stayInState(ctx, randomDuration(p.r, lateTime), wire.PoolPodReportStatePodLeaving, true)
 			p.leave(ctx)
 			return
 		}
@@ -99,7 +99,7 @@ func (p *sharer) live(ctx context.Context) {
 }
 
 // leave leaves the pool, and goes on asking.
-func (p *sharer) leave(ctx context.Context) {
+func (p *sharedPod) leave(ctx context.Context) {
 	keys := p.keys
 	left := false
 	for tries := 0; tries < p.cluster.count && !left; tries++ {
@@ -107,15 +107,15 @@ func (p *sharer) leave(ctx context.Context) {
 	}
 	if left && !p.unanswered {
 		p.all.mu.Lock()
-		p.all.gone[p.uid] = p.rec.Now()
+		p.all.leftAt[p.uid] = p.rec.Now()
 		p.all.mu.Unlock()
 	}
 	p.keys = keys
-	p.spend(ctx, lateTime/2, "", true)
+	p.stayInState(ctx, lateTime/2, "", true)
 }
 
-// spend reports a state, unless it is empty, and asks for signatures or not.
-func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodReportState, signs bool) {
+// stayInState reports a state, unless it is empty, and asks for signatures or not.
+func (p *sharedPod) stayInState(ctx context.Context, d time.Duration, state wire.PoolPodReportState, signs bool) {
 	for end := time.Now().Add(d); sleep.For(ctx, reportGap) == nil; {
 		if state != "" {
 			p.report(ctx, state)
@@ -139,7 +139,7 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 }
 
 // ask attests with the next key like a correct client. At times it also asks for conflicting messages, or with any pod's key.
-func (p *sharer) ask(ctx context.Context, others []string) {
+func (p *sharedPod) ask(ctx context.Context, others []string) {
 	p.turn++
 	key := p.keys[p.turn%len(p.keys)]
 	node := p.r.IntN(p.cluster.count)
@@ -159,7 +159,7 @@ func (p *sharer) ask(ctx context.Context, others []string) {
 }
 
 // report loads the keys of the answer, and reports whether there was one.
-func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool {
+func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) bool {
 	r := wire.PoolPodReport{
 		Pool: poolOfPod(p.pod), Node: p.pod, State: state, ShareVersion: p.share.ShareVersion, LoadedVersion: p.share.ShareVersion,
 		Waiting: make([]byte, (len(p.keys)+7)/8), Attested: len(p.keys) > 0,
@@ -193,7 +193,7 @@ func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool
 const neverSent = -1
 
 // post returns the status of any node's answer, neverSent, or 0 if the answer is missing.
-func (p *sharer) post(ctx context.Context, r wire.PoolPodReport, share *wire.PoolShare) int {
+func (p *sharedPod) post(ctx context.Context, r wire.PoolPodReport, share *wire.PoolShare) int {
 	ctx, cancel := context.WithTimeout(ctx, shortTime)
 	defer cancel()
 	body, _ := json.Marshal(r) //nolint:errchkjson // a type of the API
@@ -217,18 +217,18 @@ func (p *sharer) post(ctx context.Context, r wire.PoolPodReport, share *wire.Poo
 	return response.StatusCode
 }
 
-// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed anew.
-func (s *sharers) awaitCopies(ctx context.Context) error {
+// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed again.
+func (s *sharedPods) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
 	slot := s.validators.chain.Slot(time.Now()) + 1
 	lacks := ""
-	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.lacking(slot); return lacks == "" }); err != nil {
+	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.missingCopies(slot); return lacks == "" }); err != nil {
 		return fmt.Errorf("%w: %s", err, lacks)
 	}
 	return nil
 }
 
-func (s *sharers) lacking(slot int64) string {
+func (s *sharedPods) missingCopies(slot int64) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for pool, spec := range ledger.Pools() {
@@ -254,20 +254,20 @@ func (s *sharers) lacking(slot int64) string {
 
 // violations returns the signatures for a pod of another pool, or for one that had left. A repeat of an earlier request is allowed
 // for the latter: its decision can be older.
-func (s *sharers) violations(chain *ledger.Ledger) []string {
+func (s *sharedPods) violations(chain *ledger.Ledger) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return summary(s.validators.received.Forbidden(func(g *slashing.Signature, first time.Duration) string {
+	return limitViolations(s.validators.received.Forbidden(func(g *slashing.Signature, first time.Duration) string {
 		if pool, _ := chain.PoolOf(g.Pubkey); pool != poolOfPod(g.Pod) {
 			return "a pod of another pool than " + pool
 		}
-		if left, gone := s.gone[g.UID]; gone && left < first {
+		if left, hasLeft := s.leftAt[g.UID]; hasLeft && left < first {
 			return fmt.Sprint("a pod that had left its pool at ", left.Round(time.Millisecond))
 		}
 		return ""
 	}))
 }
 
-func (s *sharers) figures() string {
-	return fmt.Sprintf("%d pods of shared pools, of which %d asked after they had certainly left", s.lives, len(s.gone))
+func (s *sharedPods) figures() string {
+	return fmt.Sprintf("%d pods of shared pools, of which %d asked after they had certainly left", s.podsStarted, len(s.leftAt))
 }

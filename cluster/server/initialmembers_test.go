@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestStatusNamesTheFounderThatANewClusterWaitsFor(t *testing.T) {
+func TestStatusNamesTheInitialMemberThatANewClusterWaitsFor(t *testing.T) {
 	t.Parallel()
 	servers := testServers(t, "n1", "n2")
 	first := servers[0]

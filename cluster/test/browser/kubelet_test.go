@@ -44,11 +44,11 @@ var podNames = []string{"keysteward-0", "keysteward-1", "keysteward-2"}
 const enterContainer = `mount --bind var/run /var/run && mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf &&
 exec "$@"`
 
-// machine does the work of a kubelet and of the controllers of Jobs and StatefulSets. A container is a process in a mount
+// fakeKubelet does the work of a kubelet and of the controllers of Jobs and StatefulSets. A container is a process in a mount
 // namespace, with the arguments, variables, Secrets, ConfigMaps and service account that Helm has installed. A member gets three
 // more flags: its data folder, and two listening addresses on a loopback address of its own. There are no images, Services,
 // NetworkPolicies or resource limits.
-type machine struct {
+type fakeKubelet struct {
 	t     *testing.T
 	admin *rest.Config
 	api   *kubernetes.Clientset
@@ -60,11 +60,11 @@ type machine struct {
 	set       *appsv1.StatefulSet
 }
 
-func newMachine(t *testing.T, cluster *kubetest.Cluster, publicCAs string) *machine {
+func newFakeKubelet(t *testing.T, cluster *kubetest.Cluster, publicCAs string) *fakeKubelet {
 	t.Helper()
 	api, err := kubernetes.NewForConfig(cluster.Admin)
 	require.NoError(t, err)
-	m := &machine{
+	m := &fakeKubelet{
 		t: t, admin: cluster.Admin, api: api, dir: t.TempDir(), publicCAs: publicCAs,
 		addresses: map[string]string{}, running: map[string]*exec.Cmd{},
 	}
@@ -82,7 +82,7 @@ func newMachine(t *testing.T, cluster *kubetest.Cluster, publicCAs string) *mach
 }
 
 // runJob waits for a Job that has not started, and runs it.
-func (m *machine) runJob() {
+func (m *fakeKubelet) runJob() {
 	jobs := m.api.BatchV1().Jobs(release)
 	var job *batchv1.Job
 	require.Eventually(m.t, func() bool {
@@ -107,7 +107,7 @@ func (m *machine) runJob() {
 }
 
 // rollOut waits for a new or changed StatefulSet. It then starts all pods, or replaces them one by one.
-func (m *machine) rollOut() {
+func (m *fakeKubelet) rollOut() {
 	sets := m.api.AppsV1().StatefulSets(release)
 	require.Eventually(m.t, func() bool {
 		var err error
@@ -136,7 +136,7 @@ func (m *machine) rollOut() {
 	require.NoError(m.t, err)
 }
 
-func (m *machine) start(pod string) {
+func (m *fakeKubelet) start(pod string) {
 	address := m.addresses[pod]
 	cmd := m.container(pod, &m.set.Spec.Template.Spec,
 		"--data-dir="+filepath.Join(m.dir, pod), "--api-addr="+address+":8200", "--raft-addr="+address+":8300")
@@ -144,21 +144,21 @@ func (m *machine) start(pod string) {
 	m.running[pod] = cmd
 }
 
-func (m *machine) restart(pod string) {
+func (m *fakeKubelet) restart(pod string) {
 	m.start(pod)
 	m.awaitReady(pod)
 }
 
-func (m *machine) kill(pod string) { m.stop(pod, syscall.SIGKILL) }
+func (m *fakeKubelet) kill(pod string) { m.stop(pod, syscall.SIGKILL) }
 
-func (m *machine) stop(pod string, signal syscall.Signal) {
+func (m *fakeKubelet) stop(pod string, signal syscall.Signal) {
 	require.Contains(m.t, m.running, pod)
 	_ = m.running[pod].Process.Signal(signal)
 	_ = m.running[pod].Wait()
 	delete(m.running, pod)
 }
 
-func (m *machine) awaitReady(pod string) {
+func (m *fakeKubelet) awaitReady(pod string) {
 	roots := x509.NewCertPool()
 	require.True(m.t, roots.AppendCertsFromPEM([]byte(m.secret("keysteward-api-tls")["ca.crt"])))
 	probe := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
@@ -171,7 +171,7 @@ func (m *machine) awaitReady(pod string) {
 	}, Patience, poll, "%s is not ready", pod)
 }
 
-func (m *machine) container(pod string, spec *corev1.PodSpec, flags ...string) *exec.Cmd {
+func (m *fakeKubelet) container(pod string, spec *corev1.PodSpec, flags ...string) *exec.Cmd {
 	variables := m.variables(pod, &spec.Containers[0])
 	args := []string{"--map-root-user", "--mount", "sh", "-c", enterContainer, "sh", programs.Path(m.t, "keysteward")}
 	expand := strings.NewReplacer("$(POD_NAME)", variables["POD_NAME"], "$(POD_NAMESPACE)", variables["POD_NAMESPACE"])
@@ -188,7 +188,7 @@ func (m *machine) container(pod string, spec *corev1.PodSpec, flags ...string) *
 	return cmd
 }
 
-func (m *machine) variables(pod string, c *corev1.Container) map[string]string {
+func (m *fakeKubelet) variables(pod string, c *corev1.Container) map[string]string {
 	server, err := url.Parse(m.admin.Host)
 	require.NoError(m.t, err)
 	variables := map[string]string{

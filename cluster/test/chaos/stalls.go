@@ -20,14 +20,14 @@ const (
 	usualSync = 50 * time.Millisecond
 )
 
-// machine records when the test's own machine stalls. It measures where the test injects no fault.
-type machine struct {
+// stallMonitor records when the test's own machine stalls. It measures where the test injects no fault.
+type stallMonitor struct {
 	mu     sync.Mutex
 	stalls []span // sorted by their beginnings
 }
 
 // measure runs until stop is called. It also measures the disk of syncedFile, unless that is empty.
-func (m *machine) measure(ctx context.Context, syncedFile string) (stop func() error) {
+func (m *stallMonitor) measure(ctx context.Context, syncedFile string) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var measuring sync.WaitGroup
 	var err error
@@ -42,7 +42,7 @@ func (m *machine) measure(ctx context.Context, syncedFile string) (stop func() e
 	}
 }
 
-func (m *machine) addStall(s span) {
+func (m *stallMonitor) addStall(s span) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	at, _ := slices.BinarySearchFunc(m.stalls, s, func(a, b span) int { return a.since.Compare(b.since) })
@@ -50,7 +50,7 @@ func (m *machine) addStall(s span) {
 }
 
 // stalledIn counts a time only once, even if both the processor and the disk stalled in it.
-func (m *machine) stalledIn(s span) (sum time.Duration) {
+func (m *stallMonitor) stalledIn(s span) (sum time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, stall := range m.stalls {
@@ -63,13 +63,13 @@ func (m *machine) stalledIn(s span) (sum time.Duration) {
 }
 
 // stalledPercent returns the share of the last period in which the machine stalled.
-func (m *machine) stalledPercent(period time.Duration) int {
+func (m *stallMonitor) stalledPercent(period time.Duration) int {
 	now := time.Now()
 	return int(100 * m.stalledIn(span{now.Add(-period), now}) / period)
 }
 
 // measureScheduling records the times at which the machine kept this process waiting for a processor, until the context ends.
-func (m *machine) measureScheduling(ctx context.Context) {
+func (m *stallMonitor) measureScheduling(ctx context.Context) {
 	for due := time.Now().Add(wakeGap); sleep.For(ctx, time.Until(due)) == nil; due = time.Now().Add(wakeGap) {
 		if time.Since(due) > usualDelay {
 			m.addStall(span{due, time.Now()})
@@ -78,7 +78,7 @@ func (m *machine) measureScheduling(ctx context.Context) {
 }
 
 // measureSyncs records the times at which the disk of this file was slow, until the context ends.
-func (m *machine) measureSyncs(ctx context.Context, path string) error {
+func (m *stallMonitor) measureSyncs(ctx context.Context, path string) error {
 	file, err := os.Create(path)
 	if err != nil {
 		return fmt.Errorf("measure the disk: %w", err)
