@@ -80,8 +80,8 @@ type row struct{ kind, labels, help string }
 
 var rowOf = regexp.MustCompile("(?m)^\\| `(keysteward_[a-z0-9_]+)` \\| (\\w+) \\| ([^|]*)\\| ([^|]+) \\|$")
 
-// documentedMetrics returns the rows of all tables in docs/operate/monitoring.md.
-func documentedMetrics(t *testing.T) map[string]row {
+// table returns the rows of all tables in docs/operate/monitoring.md.
+func table(t *testing.T) map[string]row {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
 	require.NoError(t, err)
@@ -97,7 +97,7 @@ func documentedMetrics(t *testing.T) map[string]row {
 func TestEveryMetricIsInTheTable(t *testing.T) {
 	t.Parallel()
 	p := componentsWithEverything(t)
-	rows := documentedMetrics(t)
+	rows := table(t)
 	shown := exportedMetrics(p.metrics)
 	families, err := p.metrics.Gather()
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 		have[f.GetName()] = true
 	}
 	kinds := map[string]dto.MetricType{"counter": dto.MetricType_COUNTER, "gauge": dto.MetricType_GAUGE, "histogram": dto.MetricType_HISTOGRAM}
-	for name, r := range documentedMetrics(t) {
+	for name, r := range table(t) {
 		if have[name] {
 			continue
 		}

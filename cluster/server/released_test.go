@@ -65,7 +65,7 @@ func listed(cmd *cobra.Command) (commands, variables []string) {
 func TestReleasedMetricsStay(t *testing.T) {
 	t.Parallel()
 	var lines []string
-	for name, metric := range documentedMetrics(t) {
+	for name, metric := range table(t) {
 		labels := strings.Split(metric.labels, ",")
 		slices.Sort(labels)
 		lines = append(lines, name+" "+metric.kind+" {"+strings.Join(labels, ",")+"}")
