@@ -34,30 +34,30 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 // checkBatch reads the validators of one batch, records changes, and retires the keys of validators that have exited or were
 // slashed.
 func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Key) error {
-	head, err := c.ask(ctx, beaconapi.StateHead, keys)
+	head, err := c.readBatch(ctx, beaconapi.StateHead, keys)
 	if err != nil {
 		return err
 	}
 	if err := c.recordStatus(ctx, s, keys, head); err != nil {
 		return err
 	}
-	if err := c.retireFrontRun(ctx, s, keys, head.of); err != nil {
+	if err := c.retireFrontRun(ctx, s, keys, head.byKey); err != nil {
 		return err
 	}
-	ended := candidates(keys, head.of)
+	ended := keysToRetire(keys, head.byKey)
 	if len(ended) == 0 {
 		return nil
 	}
 	if !head.final {
-		head, err = c.ask(ctx, beaconapi.StateFinalized, ended)
+		head, err = c.readBatch(ctx, beaconapi.StateFinalized, ended)
 		if err != nil {
 			return err
 		}
 	}
 	if !head.final {
-		return c.retireByCheckpoint(ctx, s, candidates(ended, head.of), head.of)
+		return c.retireByCheckpoint(ctx, s, keysToRetire(ended, head.byKey), head.byKey)
 	}
-	return c.retire(ctx, s, ended, head.of)
+	return c.retire(ctx, s, ended, head.byKey)
 }
 
 // retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials differ from the
@@ -113,9 +113,9 @@ func (c *Controller) retireByCheckpoint(
 	return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(keys)-len(final))
 }
 
-// candidates returns the keys that are not retired yet although their validator has exited or was slashed. They may be
+// keysToRetire returns the keys that are not retired yet although their validator has exited or was slashed. They may be
 // retired only if that information is finalized.
-func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
+func keysToRetire(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
 		v, found := of[validator.PublicKey(k.GetPubkey())]
 		return !found || retireReason(v) == "" || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
@@ -124,12 +124,12 @@ func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validato
 
 // recordStatus records the validators that have changed. If a key's validator is no longer on the chain, its status is
 // cleared.
-func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, a answer) error {
+func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, a batchResponse) error {
 	cmd := &fsmpb.ObserveValidators{}
 	view := s.View()
 	for _, k := range keys {
 		observed := &fsmpb.Validator{Pubkey: k.GetPubkey()}
-		switch v, found := a.of[validator.PublicKey(k.GetPubkey())]; {
+		switch v, found := a.byKey[validator.PublicKey(k.GetPubkey())]; {
 		case found:
 			observed = keystate.Record(v, k.GetPubkey())
 			observed.Credentials = changedCredentials(view, k, v)
@@ -148,12 +148,12 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 }
 
 // retire retires keys based on a finalized response, with one command per reason and status. A key that a sync committee still
-// needs is left to a later sweep.
+// needs is left to a later scan.
 func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) error {
 	type ending struct{ reason, status string }
 	var order []ending
 	ended := make(map[ending][][]byte)
-	keys, unread := c.withoutSyncDuty(ctx, candidates(keys, of), of)
+	keys, unread := c.withoutSyncDuty(ctx, keysToRetire(keys, of), of)
 	for _, k := range keys {
 		v := of[validator.PublicKey(k.GetPubkey())]
 		e := ending{retireReason(v), v.Status}
@@ -193,8 +193,8 @@ func (c *Controller) propose(ctx context.Context, s Session, cmd *fsmpb.Command)
 	return sessionError{fmt.Errorf("%w: %w", keystate.ErrCluster, err)}
 }
 
-// successor returns the smallest key that is greater than pubkey.
-func successor(pubkey []byte) []byte { return append(bytes.Clone(pubkey), 0) }
+// nextPubkey returns the smallest key that is greater than pubkey.
+func nextPubkey(pubkey []byte) []byte { return append(bytes.Clone(pubkey), 0) }
 
 // retireReason returns why the key has to be retired, or "".
 func retireReason(v beaconapi.Validator) string {

@@ -22,12 +22,12 @@ func TestKeysAreRetiredByTheFinalizedCheckpoint(t *testing.T) {
 		s.FinalizedEpoch = 89
 	})
 	d, _ := newController(t, s)
-	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
+	require.ErrorIs(t, d.scanKeys(t.Context(), c), errNotFinal)
 	require.Empty(t, c.reason(keys[0]))
 	require.Equal(t, fsm.RetiredSlashed, c.reason(keys[1]))
 
 	s.Set(func(s *server) { s.FinalizedEpoch = 90 })
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 	require.Empty(t, c.reason(keys[2]))
 }

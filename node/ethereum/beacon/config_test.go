@@ -54,7 +54,7 @@ func TestConfig(t *testing.T) {
 	require.Error(t, err, "metrics are registered once")
 }
 
-func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
+func TestRunScansOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		c, keys := newCluster(t, 1)

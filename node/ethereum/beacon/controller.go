@@ -21,14 +21,14 @@ type Controller struct {
 	log     *slog.Logger
 	metrics *metrics
 	health  health
-	// from is the cursor of the sweep, the periodic scan of all keys. It is the public key at which the scan continues, or nil
+	// scanCursor is the public key at which the periodic scan of all keys continues, or nil
 	// to start at the first key.
-	from []byte
+	scanCursor []byte
 	// problem is the error that was logged last.
 	problem string
-	// left is how many more invalid keys the current sweep may log.
-	left int
-	// syncDuties is nil until the current sweep finds a validator that has exited.
+	// invalidLogsLeft is how many more invalid keys the current scan may log.
+	invalidLogsLeft int
+	// syncDuties is nil until the current scan finds a validator that has exited.
 	syncDuties *syncDuties
 	signer     ExitSigner
 }
@@ -47,7 +47,7 @@ func New(cfg Config) (*Controller, error) {
 	return &Controller{cfg: n.Config, nodes: n, client: n.Current(), log: n.Config.Logger, metrics: m}, nil
 }
 
-// Run sweeps periodically until ctx ends, and then returns nil. Errors are logged, and the next sweep tries again. A
+// Run scans periodically until ctx ends, and then returns nil. Errors are logged, and the next scan tries again. A
 // controller must run in only one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
@@ -56,11 +56,11 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer tick.Stop()
 	for {
 		started := time.Now()
-		err := c.sweep(ctx, s)
+		err := c.scanKeys(ctx, s)
 		if ctx.Err() != nil {
 			return nil
 		}
-		c.metrics.swept(err, time.Since(started), c.from == nil)
+		c.metrics.recordScan(err, time.Since(started), c.scanCursor == nil)
 		c.logChange(err)
 		if err := c.resendExits(ctx, s.View()); err != nil && ctx.Err() == nil {
 			c.log.Warn("exits not accepted by every beacon node", "reason", err)
@@ -73,7 +73,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	}
 }
 
-// logChange logs the result of a sweep if it differs from the result of the previous sweep.
+// logChange logs the result of a scan if it differs from the result of the previous scan.
 func (c *Controller) logChange(err error) {
 	now := ""
 	if err != nil {
@@ -114,11 +114,11 @@ const maxInvalidLogged = 10
 
 // logInvalid warns that the beacon node rejected a key or returned invalid data for it, up to the limit maxInvalidLogged.
 func (c *Controller) logInvalid(what string, reason error) {
-	c.left--
-	if c.left >= 0 {
+	c.invalidLogsLeft--
+	if c.invalidLogsLeft >= 0 {
 		c.log.Warn(what, "beacon", c.client.Host, "reason", reason) //nolint:sloglint // one of a few constants
 	}
-	if c.left == 0 {
+	if c.invalidLogsLeft == 0 {
 		c.log.Warn("further keys not logged")
 	}
 }
@@ -126,36 +126,36 @@ func (c *Controller) logInvalid(what string, reason error) {
 // maxFailures is how many batches of keys must fail in a row before the scan of all keys is aborted.
 const maxFailures = 3
 
-// sweep checks all keys, beginning at c.from. An error means that some keys were not checked.
-func (c *Controller) sweep(ctx context.Context, s Session) error {
-	from := c.from
-	counted := maps.Clone(c.metrics.counting)
+// scanKeys checks all keys, beginning at c.scanCursor. An error means that some keys were not checked.
+func (c *Controller) scanKeys(ctx context.Context, s Session) error {
+	from := c.scanCursor
+	counted := maps.Clone(c.metrics.statusCounts)
 	return c.nodes.Try(ctx, func(node *beaconapi.Client) error {
-		c.metrics.counting = maps.Clone(counted)
+		c.metrics.statusCounts = maps.Clone(counted)
 		c.client = node
-		c.from = from
-		err := c.sweepNode(ctx, s)
-		c.health.recordSweep(node, err)
+		c.scanCursor = from
+		err := c.scanWithNode(ctx, s)
+		c.health.recordScan(node, err)
 		return err
 	})
 }
 
-func (c *Controller) sweepNode(ctx context.Context, s Session) error {
+func (c *Controller) scanWithNode(ctx context.Context, s Session) error {
 	if err := c.client.CheckNode(ctx); err != nil {
 		return err
 	}
 	var last error
 	// failed counts the consecutive failed batches.
 	failed := 0
-	c.left = maxInvalidLogged
+	c.invalidLogsLeft = maxInvalidLogged
 	c.syncDuties = nil
 	for {
-		keys := nextBatch(s.View(), c.from, c.cfg.Batch)
+		keys := nextBatch(s.View(), c.scanCursor, c.cfg.Batch)
 		if len(keys) == 0 {
-			c.from = nil
+			c.scanCursor = nil
 			return last
 		}
-		c.from = successor(keys[len(keys)-1].GetPubkey())
+		c.scanCursor = nextPubkey(keys[len(keys)-1].GetPubkey())
 		err := c.checkBatch(ctx, s, keys)
 		switch {
 		case ctx.Err() != nil:

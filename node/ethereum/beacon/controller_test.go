@@ -29,8 +29,8 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	s.Stake(keys[2], "pending_lookahead") // a status of 2026
 	registry := prometheus.NewRegistry()
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Metrics = registry })
-	require.NoError(t, d.sweep(t.Context(), c))
-	d.metrics.swept(nil, 0, true)
+	require.NoError(t, d.scanKeys(t.Context(), c))
+	d.metrics.recordScan(nil, 0, true)
 
 	k := c.View().Key(keys[1])
 	require.Equal(t, "pending_queued", k.GetValidatorStatus())
@@ -42,20 +42,20 @@ func TestOnlyChangesAreProposed(t *testing.T) {
 	require.Len(t, s.Take("/validators"), 1, "no validator has ended, so the finalized state is not requested")
 	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.validators.WithLabelValues("active_ongoing")), 0)
 
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Empty(t, c.proposals(), "nothing is new")
 	s.Set(func(*server) {
 		v.Status = "active_ongoing"
 		v.EffectiveGwei = 31e9
 	})
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	list := c.proposals()
 	require.Len(t, list, 1)
 	require.Len(t, list[0].GetObserveValidators().GetValidators(), 1)
 	require.Equal(t, "duty", list[0].GetCaller().GetRole())
 
 	s.Set(func(*server) { v.Status = "" }) // its block was reorganized
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Empty(t, c.status(keys[1]))
 }
 
@@ -94,7 +94,7 @@ func TestRetiredKeys(t *testing.T) {
 			})
 			d, j := newController(t, s)
 			for range 2 { // repeating it changes nothing
-				require.NoError(t, d.sweep(t.Context(), c))
+				require.NoError(t, d.scanKeys(t.Context(), c))
 				require.Equal(t, x.head, c.status(keys[0]))
 				require.Equal(t, x.reason, c.reason(keys[0]))
 				require.Empty(t, c.reason(keys[1]))
@@ -129,13 +129,13 @@ func TestKeyIsRetiredWhenItsExitIsFinal(t *testing.T) {
 			v.Status = step.head
 			v.FinalStatus = step.finalized
 		})
-		require.NoError(t, d.sweep(t.Context(), c))
+		require.NoError(t, d.scanKeys(t.Context(), c))
 		require.Equal(t, step.head, c.status(keys[0]))
 		require.Equal(t, step.reason, c.reason(keys[0]), "%v", step)
 	}
 	require.Nil(t, c.View().Allocation("ns", "stock"))
 	s.Take("")
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Empty(t, s.Take("/validators"), "there is nothing left to learn of it")
 }
 
@@ -173,7 +173,7 @@ func TestInvalidProofs(t *testing.T) {
 			s.Stake(keys[0], "exited_unslashed")
 			s.Set(x.change)
 			d, _ := newController(t, s)
-			err := d.sweep(t.Context(), c)
+			err := d.scanKeys(t.Context(), c)
 			require.Error(t, err)
 			if x.err != nil {
 				require.ErrorIs(t, err, x.err)
@@ -187,7 +187,7 @@ func TestInvalidProofs(t *testing.T) {
 				s.Faults = beacontest.Faults{}
 				s.Network = testNetwork
 			})
-			require.NoError(t, d.sweep(t.Context(), c))
+			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]), "after the node has recovered")
 		})
 	}
@@ -201,12 +201,12 @@ func TestResponseWithoutFinalizedFieldIsNotFinal(t *testing.T) {
 	body := fmt.Sprintf(`{"execution_optimistic":false,"data":[%s]}`, v.JSON(validator.PublicKey(keys[0])))
 	s.Set(replying("/validators", body))
 	d, _ := newController(t, s)
-	require.ErrorIs(t, d.sweep(t.Context(), c), errNotFinal)
+	require.ErrorIs(t, d.scanKeys(t.Context(), c), errNotFinal)
 	require.Empty(t, c.reason(keys[0]))
 	// A finalized head needs no second request.
 	s.Set(replying("/validators", strings.Replace(body, `"data"`, `"finalized":true,"data"`, 1)))
 	s.Take("")
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 	require.Len(t, s.Take("/validators"), 1)
 }
@@ -219,14 +219,14 @@ func TestImportedKeysAreChecked(t *testing.T) {
 	c.do(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{1}}}}))
 	s := newServer(t)
 	d, _ := newController(t, s)
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Empty(t, c.status(key), "the chain does not know it yet")
 	s.Stake(key, "active_ongoing")
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, "active_ongoing", c.status(key))
 	require.True(t, fsm.IsQuarantinedSinceImport(c.View().Key(key)))
 	s.Stake(key, "exited_slashed")
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, fsm.RetiredSlashed, c.reason(key))
 }
 
@@ -238,7 +238,7 @@ func TestOneCommandPerReason(t *testing.T) {
 		s.Stake(key, []string{"exited_unslashed", "exited_slashed", "withdrawal_done"}[i%3])
 	}
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 100 })
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	retirements := slices.DeleteFunc(c.proposals(), func(cmd *fsmpb.Command) bool { return cmd.GetRetireKeys() == nil })
 	require.Len(t, retirements, 3, "one command for each way to end")
 	require.Contains(t, retirements[0].GetRetireKeys().GetDetail(), "in the finalized state")
@@ -254,7 +254,7 @@ func TestBatchesCoverEveryKey(t *testing.T) {
 		s.Stake(key, "active_ongoing")
 	}
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	requests := s.Take("/validators")
 	require.Len(t, requests, 11)
 	asked := make(map[string]int)
@@ -269,7 +269,7 @@ func TestBatchesCoverEveryKey(t *testing.T) {
 		require.Equal(t, "active_ongoing", c.status(key))
 	}
 	empty, _ := newCluster(t, 0)
-	require.NoError(t, d.sweep(t.Context(), empty))
+	require.NoError(t, d.scanKeys(t.Context(), empty))
 	require.Empty(t, s.Take("/validators"))
 }
 
@@ -300,9 +300,9 @@ func TestFailedProposals(t *testing.T) {
 				}
 				return nil
 			}
-			require.ErrorIs(t, d.sweep(t.Context(), c), x.err)
+			require.ErrorIs(t, d.scanKeys(t.Context(), c), x.err)
 			require.Len(t, s.Take("/validators"), x.asked)
-			require.Equal(t, x.from, d.from != nil)
+			require.Equal(t, x.from, d.scanCursor != nil)
 		})
 	}
 }
@@ -315,13 +315,13 @@ func TestRedirectsAreNotFollowedAndSecretsNotLogged(t *testing.T) {
 	front := httptest.NewServer(http.RedirectHandler(s.URL+"/eth/v1/node/syncing", http.StatusTemporaryRedirect))
 	t.Cleanup(front.Close)
 	d, _ := newController(t, s, func(cfg *Config) { cfg.URL = front.URL })
-	require.ErrorContains(t, d.sweep(t.Context(), c), "HTTP status 307")
+	require.ErrorContains(t, d.scanKeys(t.Context(), c), "HTTP status 307")
 	require.Empty(t, s.Take(""), "a redirect was followed")
 
 	const secret = "my-access-key"
-	gone := "http://user:" + secret + "@127.0.0.1:1/" + secret
-	d, j := newController(t, s, func(cfg *Config) { cfg.URL = gone })
-	err := d.sweep(t.Context(), c)
+	unreachable := "http://user:" + secret + "@127.0.0.1:1/" + secret
+	d, j := newController(t, s, func(cfg *Config) { cfg.URL = unreachable })
+	err := d.scanKeys(t.Context(), c)
 	require.ErrorContains(t, err, "127.0.0.1:1")
 	d.logChange(err)
 	require.NotContains(t, err.Error()+j.String(), secret)
@@ -337,7 +337,7 @@ func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
 	s.Stake(keys[1], "pending_queued").Credentials = validator.BLSCredentials(validator.PublicKey{1})
 	s.Stake(keys[2], "active_ongoing").Credentials = validator.AddressCredentials([20]byte{1}) // its owner can have changed them
 	d, _ := newController(t, s)
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, []string{"", fsm.RetiredForeign, ""}, []string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})
 	require.True(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.CompoundingCredentials([20]byte{1})))
 	require.False(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.AddressCredentials([20]byte{2})))

@@ -14,10 +14,10 @@
 //
 // An invalid key does not affect others: validators are decoded one by one, and a batch that the
 // beacon node rejects is halved until only the rejected keys are left. A batch that fails is
-// skipped. After several consecutive failures the sweep ends, and the next one continues after
-// the failed batches. A sweep, which is one pass over all keys, keeps only one batch in memory.
+// skipped. After several consecutive failures the scan ends, and the next one continues after
+// the failed batches. A scan of all keys keeps only one batch in memory.
 //
-// After each sweep, the controller sends the submitted exits again that the chain still lacks (resend.go).
+// After each scan, the controller sends the submitted exits again that the chain still lacks (resend.go).
 //
 // The state records the effective balance instead of the actual balance, which changes for every
 // validator in every epoch.

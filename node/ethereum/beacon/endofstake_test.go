@@ -51,7 +51,7 @@ func TestKeyIsKeptForItsSyncCommittee(t *testing.T) {
 			d, _ := newController(t, s)
 			for _, epoch := range []uint64{90, 95, 96, 103, 104} {
 				s.Set(func(s *server) { s.FinalizedEpoch = epoch })
-				require.NoError(t, d.sweep(t.Context(), c))
+				require.NoError(t, d.scanKeys(t.Context(), c))
 				require.Equal(t, epoch >= x.retiredIn, c.reason(keys[0]) != "", "finalized epoch %d", epoch)
 			}
 		})
@@ -126,7 +126,7 @@ func TestOnlySubmittedExitsAreSentUntilTheChainShowsThem(t *testing.T) {
 				return []*validator.SecretKey{secret()}, nil
 			},
 		})
-		require.NoError(t, d.sweep(t.Context(), c))
+		require.NoError(t, d.scanKeys(t.Context(), c))
 		return d.resendExits(t.Context(), c.View())
 	}
 	require.ErrorIs(t, leadOnce(), ErrExitRejected)
@@ -150,12 +150,12 @@ func TestCredentialsAreRecordedWhenTheyChange(t *testing.T) {
 	d, _ := newController(t, s)
 	changed := validator.AddressCredentials([20]byte{5})
 	s.Set(func(*server) { v.Credentials = changed })
-	require.NoError(t, d.sweep(t.Context(), c), "the feature level is too low")
+	require.NoError(t, d.scanKeys(t.Context(), c), "the feature level is too low")
 	c.raiseFeatureLevel()
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, changed[:], c.View().CurrentCredentials(c.View().Key(keys[0])))
 	c.proposals()
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Empty(t, c.proposals())
 }
 

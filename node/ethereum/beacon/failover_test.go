@@ -34,11 +34,11 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			good.Stake(keys[0], "exited_unslashed")
 			bad.Set(fault)
 			d, _ := newController(t, bad, func(cfg *Config) { cfg.Fallbacks = []string{good.URL} })
-			require.NoError(t, d.sweep(t.Context(), c))
+			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 			require.Empty(t, c.reason(keys[1]), "the faulty node was believed")
 			bad.Take("")
-			require.NoError(t, d.sweep(t.Context(), c))
+			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Empty(t, bad.Take(""), "the second node keeps serving")
 
 			e, err := NewExits(Config{URL: bad.URL, Fallbacks: []string{good.URL}, Network: testNetwork, HTTP: good.Client()})
@@ -101,7 +101,7 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 1)
 	stuck := newServer(t)
-	sound := newServer(t)
+	healthy := newServer(t)
 	foreign := newServer(t)
 	stuck.Set(func(s *server) { s.Lag = 50 })
 	foreign.Set(func(s *server) {
@@ -109,7 +109,7 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 		s.Network.ChainID++
 	})
 	stuck.Stake(keys[0], "pending_queued")
-	d, _ := newController(t, stuck, func(cfg *Config) { cfg.Fallbacks = []string{sound.URL, foreign.URL} })
+	d, _ := newController(t, stuck, func(cfg *Config) { cfg.Fallbacks = []string{healthy.URL, foreign.URL} })
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -120,7 +120,7 @@ func TestBeaconNodeThatIsBehindIsNamedAndUsedLast(t *testing.T) {
 	const detail = "its head is slot 49, and that of another beacon node is slot 99"
 	require.Equal(t, Problem{Host: stuck.Listener.Addr().String(), Detail: detail, Behind: true}, problems[0])
 
-	sound.Close()
-	require.NoError(t, d.sweep(t.Context(), c))
+	healthy.Close()
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, "pending_queued", c.status(keys[0]))
 }

@@ -35,7 +35,7 @@ func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 		}
 		s.Set(refusing(status, keys[7], keys[80]))
 		d, j := newController(t, s)
-		require.NoError(t, d.sweep(t.Context(), c))
+		require.NoError(t, d.scanKeys(t.Context(), c))
 		for i, key := range keys {
 			want := fsm.RetiredExited
 			if i == 7 || i == 80 {
@@ -64,7 +64,7 @@ func TestTooLargeBatchesAreHalved(t *testing.T) {
 		}
 	})
 	d, j := newController(t, s)
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	for _, key := range keys {
 		require.Equal(t, "active_ongoing", c.status(key))
 	}
@@ -80,7 +80,7 @@ func TestRequestsAreLimitedIfAllAreRejected(t *testing.T) {
 		s := newServer(t)
 		s.Set(refusing(status, keys...))
 		d, j := newController(t, s)
-		require.Error(t, d.sweep(t.Context(), c))
+		require.Error(t, d.scanKeys(t.Context(), c))
 		require.Len(t, s.Take("/validators"), most, status)
 		require.LessOrEqual(t, strings.Count(j.String(), "\n"), maxInvalidLogged+1)
 	}
@@ -96,14 +96,14 @@ func TestFailedBatchDoesNotAffectOthers(t *testing.T) {
 	}
 	s.Set(refusing(http.StatusServiceUnavailable, sorted[11], sorted[22], sorted[45]))
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
-	require.ErrorContains(t, d.sweep(t.Context(), c), "503")
+	require.ErrorContains(t, d.scanKeys(t.Context(), c), "503")
 	for i, key := range sorted {
 		require.Equal(t, i < 10 || (i >= 30 && i < 40), c.reason(key) == fsm.RetiredExited, "key %d", i)
 	}
-	require.Nil(t, d.from, "a sweep does not end after two consecutive failures")
+	require.Nil(t, d.scanCursor, "a sweep does not end after two consecutive failures")
 }
 
-func TestNextSweepContinuesAfterFailedBatches(t *testing.T) {
+func TestNextScanContinuesAfterFailedBatches(t *testing.T) {
 	t.Parallel()
 	c, keys := newCluster(t, 60)
 	sorted := slices.SortedFunc(slices.Values(keys), slices.Compare[[]byte])
@@ -113,14 +113,14 @@ func TestNextSweepContinuesAfterFailedBatches(t *testing.T) {
 	}
 	s.Set(refusing(http.StatusServiceUnavailable, sorted[10:40]...))
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
-	require.ErrorContains(t, d.sweep(t.Context(), c), "stopped after 3 consecutive failed batches")
+	require.ErrorContains(t, d.scanKeys(t.Context(), c), "stopped after 3 consecutive failed batches")
 	require.Len(t, s.Take("/validators"), 4)
 	require.Empty(t, c.status(sorted[40]))
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Len(t, s.Take("/validators"), 2, "from where the last one ended")
 	require.Equal(t, "active_ongoing", c.status(sorted[59]))
 	s.Set(func(s *server) { s.Intercept = nil })
-	require.NoError(t, d.sweep(t.Context(), c))
+	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Len(t, s.Take("/validators"), 6, "the next sweep starts at the first key")
 	require.Equal(t, "active_ongoing", c.status(sorted[10]))
 }
@@ -169,7 +169,7 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 				s.Stake(key, "active_exiting")
 			}
 			d, j := newController(t, s)
-			require.NoError(t, d.sweep(t.Context(), c))
+			require.NoError(t, d.scanKeys(t.Context(), c))
 			s.Set(func(s *server) {
 				for _, v := range s.Validators {
 					v.Status = "exited_unslashed"
@@ -186,7 +186,7 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 					return list
 				})
 			})
-			require.NoError(t, d.sweep(t.Context(), c))
+			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[0]))
 			require.Equal(t, fsm.RetiredExited, c.reason(keys[2]))
 			require.Empty(t, c.reason(keys[1]))
@@ -220,7 +220,7 @@ func TestDuplicateValidators(t *testing.T) {
 			})
 		})
 		d, _ := newController(t, s)
-		require.NoError(t, d.sweep(t.Context(), c))
+		require.NoError(t, d.scanKeys(t.Context(), c))
 		require.Empty(t, c.reason(keys[0]), "%d copies", copies)
 		require.Equal(t, fsm.RetiredExited, c.reason(keys[1]))
 	}

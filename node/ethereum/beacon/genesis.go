@@ -68,7 +68,7 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 		if recordedGenesis(s.View()) != 0 {
 			continue
 		}
-		observed := &fsmpb.ObserveGenesis{GenesisTime: g.credible(s.View())}
+		observed := &fsmpb.ObserveGenesis{GenesisTime: g.recordableTime(s.View())}
 		cmd := &fsmpb.Command{
 			Caller: fsmpb.ControllerCaller("genesis"), Body: fsmpb.BodyOf(observed),
 		}
@@ -84,14 +84,14 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 
 func recordedGenesis(view *fsm.View) uint64 { return view.Meta().GetNetwork().GetGenesisTime() }
 
-// credible returns the answer that may be recorded, or 0. One odd beacon node must not decide, since its time would stop all members.
+// recordableTime returns the answer that may be recorded, or 0. One odd beacon node must not decide, since its time would stop all members.
 // So the answer must be the time with which this member runs, or without one, that of most beacon nodes.
-func (g *Genesis) credible(view *fsm.View) uint64 {
+func (g *Genesis) recordableTime(view *fsm.View) uint64 {
 	own := g.nodes.Config.GenesisTime
 	times := g.times(view)
 	for _, seconds := range times {
-		ofMost := own == 0 && 2*occurrences(times, seconds) > len(times)
-		if seconds != 0 && (seconds == own || ofMost) {
+		isMajority := own == 0 && 2*occurrences(times, seconds) > len(times)
+		if seconds != 0 && (seconds == own || isMajority) {
 			return seconds
 		}
 	}
@@ -181,15 +181,15 @@ func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
 const (
 	// startTimeout limits how long a beacon node that hangs delays an operator's confirmation.
 	startTimeout = 3 * time.Second
-	// startLife is how long one answer serves, because a command confirms thousands of keys with one request each.
-	startLife = 3 * time.Second
+	// startCacheTTL is how long one answer serves, because a command confirms thousands of keys with one request each.
+	startCacheTTL = 3 * time.Second
 )
 
 // startCheck is the last answer to whether the chain has yet to begin.
 type startCheck struct {
-	mu     sync.Mutex
-	at     time.Time
-	toCome bool
+	mu            sync.Mutex
+	at            time.Time
+	beforeGenesis bool
 }
 
 // IsToCome reports whether the chain has yet to begin, so that no validator can have signed on it. That needs this node's clock and
@@ -202,16 +202,16 @@ func (g *Genesis) IsToCome(ctx context.Context) bool {
 	}
 	g.start.mu.Lock()
 	defer g.start.mu.Unlock()
-	if time.Since(g.start.at) >= startLife {
+	if time.Since(g.start.at) >= startCacheTTL {
 		// A caller that gives up must not cut off the objection of a slow beacon node.
-		g.start.toCome = awaitGenesis(context.WithoutCancel(ctx), g.nodes.Clients)
+		g.start.beforeGenesis = isBeforeGenesis(context.WithoutCancel(ctx), g.nodes.Clients)
 		g.start.at = time.Now()
 	}
-	return g.start.toCome && byClock()
+	return g.start.beforeGenesis && byClock()
 }
 
-// awaitGenesis reports whether one of the beacon nodes waits for the expected genesis, and none has a chain that has begun.
-func awaitGenesis(ctx context.Context, nodes []*beaconapi.Client) bool {
+// isBeforeGenesis reports whether one of the beacon nodes waits for the expected genesis, and none has a chain that has begun.
+func isBeforeGenesis(ctx context.Context, nodes []*beaconapi.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var waits, objects atomic.Bool

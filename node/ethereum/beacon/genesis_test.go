@@ -271,7 +271,7 @@ func TestAnswerBeforeGenesisExpires(t *testing.T) {
 		require.True(t, g.IsToCome(t.Context()))
 		require.Len(t, nodes["node0"].Take("/syncing"), 1)
 		nodes["node0"].HeadSlot = 1
-		require.NoError(t, sleep.For(t.Context(), startLife))
+		require.NoError(t, sleep.For(t.Context(), startCacheTTL))
 		require.False(t, g.IsToCome(t.Context()))
 	})
 }

@@ -45,8 +45,8 @@ func (h *health) set(of *map[*beaconapi.Client]error, c *beaconapi.Client, err e
 	(*of)[c] = err
 }
 
-// Watch probes all beacon nodes until ctx ends. The periodic sweeps over the validators cannot replace these probes, because
-// sweeps are rare and use only one beacon node.
+// Watch probes all beacon nodes until ctx ends. The periodic scans of the validators cannot replace these probes, because
+// scans are rare and use only one beacon node.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
 	for _, node := range c.nodes.Clients {
@@ -121,7 +121,7 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	defer c.health.mu.Unlock()
 	for _, node := range c.nodes.Clients {
 		err := c.health.probed[node]
-		// An error from a sweep is reported only for the beacon node in use. The other nodes are not swept, so their errors
+		// An error from a scan is reported only for the beacon node in use. The other nodes are not scanned, so their errors
 		// would never be cleared.
 		if err == nil && node == c.nodes.Current() {
 			err = c.health.refused[node]
@@ -135,9 +135,9 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	return problems, len(c.nodes.Clients) - len(problems)
 }
 
-// recordSweep records whether a beacon node rejected requests during a sweep over the validators. The health probes cannot
+// recordScan records whether a beacon node rejected requests during a scan of the validators. The health probes cannot
 // detect such rejections.
-func (h *health) recordSweep(c *beaconapi.Client, err error) {
+func (h *health) recordScan(c *beaconapi.Client, err error) {
 	if err != nil && errorCode(err) != "refused" {
 		err = nil
 	}

@@ -53,7 +53,7 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 		}
 	}
 	for _, n := range synced {
-		if err := checkFollows(ctx, n, best); err != nil {
+		if err := checkOnBestChain(ctx, n, best); err != nil {
 			return Justified{}, err
 		}
 	}
@@ -79,8 +79,8 @@ func readChain(ctx context.Context, c *beaconapi.Client) nodeChain {
 	return n
 }
 
-// checkFollows checks that the head of a node is a block of the best node's chain.
-func checkFollows(ctx context.Context, n, best nodeChain) error {
+// checkOnBestChain checks that the head of a node is a block of the best node's chain.
+func checkOnBestChain(ctx context.Context, n, best nodeChain) error {
 	if n.node == best.node {
 		return nil
 	}

@@ -39,14 +39,14 @@ func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
 	defer r.nodes.Config.HTTP.CloseIdleConnections()
 	asking, ctx := errgroup.WithContext(ctx)
 	for _, c := range r.nodes.Clients {
-		asking.Go(func() error { return r.follow(ctx, s, c) })
+		asking.Go(func() error { return r.watchNode(ctx, s, c) })
 	}
 	return asking.Wait()
 }
 
-func (r *JustifiedRecorder) follow(ctx context.Context, s Session, c *beaconapi.Client) error {
+func (r *JustifiedRecorder) watchNode(ctx context.Context, s Session, c *beaconapi.Client) error {
 	for {
-		if err := r.ask(ctx, s, c); err != nil {
+		if err := r.recordVoteSources(ctx, s, c); err != nil {
 			return err
 		}
 		if sleep.For(ctx, r.clock.Slot) != nil {
@@ -55,9 +55,9 @@ func (r *JustifiedRecorder) follow(ctx context.Context, s Session, c *beaconapi.
 	}
 }
 
-// ask records the sources of the votes that a pod can get from this node now. The controller for
+// recordVoteSources records the sources of the votes that a pod can get from this node now. The controller for
 // exits reports a node that fails.
-func (r *JustifiedRecorder) ask(ctx context.Context, s Session, c *beaconapi.Client) error {
+func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c *beaconapi.Client) error {
 	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
 	}

@@ -13,9 +13,9 @@ type metrics struct {
 	up         *prometheus.GaugeVec
 	problem    *prometheus.GaugeVec
 	validators *prometheus.GaugeVec
-	sweeps     *prometheus.HistogramVec
-	// counting has the number of validators in this sweep, by status.
-	counting map[string]int
+	scans      *prometheus.HistogramVec
+	// statusCounts has the number of validators in this scan, by status.
+	statusCounts map[string]int
 }
 
 func newMetrics(registry prometheus.Registerer) (*metrics, error) {
@@ -33,13 +33,13 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 			Namespace: "keysteward", Name: "validators",
 			Help: "Validators of the cluster's keys by beacon chain status in the last sweep.",
 		}, []string{"status"}),
-		sweeps: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		scans: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "beacon_sweep_duration_seconds",
 			Help: "Duration of the sweeps over all validators.", Buckets: prometheus.ExponentialBuckets(0.01, 4, 9),
 		}, []string{"result"}),
-		counting: make(map[string]int),
+		statusCounts: make(map[string]int),
 	}
-	for _, c := range []prometheus.Collector{m.up, m.problem, m.validators, m.sweeps} {
+	for _, c := range []prometheus.Collector{m.up, m.problem, m.validators, m.scans} {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("register beacon metrics: %w", err)
 		}
@@ -52,21 +52,21 @@ func (m *metrics) reset() {
 	m.up.Reset()
 	m.problem.Reset()
 	m.validators.Reset()
-	clear(m.counting)
+	clear(m.statusCounts)
 }
 
 // maxStatuses limits the number of values of the label "status", because the beacon node chooses these values.
 const maxStatuses = 32
 
 func (m *metrics) count(status string) {
-	if _, known := m.counting[status]; known || len(m.counting) < maxStatuses {
-		m.counting[status]++
+	if _, known := m.statusCounts[status]; known || len(m.statusCounts) < maxStatuses {
+		m.statusCounts[status]++
 	}
 }
 
-// swept updates the metrics after a sweep, which is one scan of all keys. whole is true if the sweep reached the last key.
-// Otherwise the next sweep continues where this one stopped, so the partial validator counts are kept for it.
-func (m *metrics) swept(err error, took time.Duration, whole bool) {
+// recordScan updates the metrics after a scan of all keys. whole is true if the scan reached the last key.
+// Otherwise the next scan continues where this one stopped, so the partial validator counts are kept for it.
+func (m *metrics) recordScan(err error, took time.Duration, whole bool) {
 	result := "done"
 	up := 1.0
 	if err != nil {
@@ -78,15 +78,15 @@ func (m *metrics) swept(err error, took time.Duration, whole bool) {
 	if err != nil {
 		m.problem.WithLabelValues(errorCode(err)).Set(1)
 	}
-	m.sweeps.WithLabelValues(result).Observe(took.Seconds())
+	m.scans.WithLabelValues(result).Observe(took.Seconds())
 	if !whole {
 		return
 	}
 	if err == nil {
 		m.validators.Reset()
-		for status, n := range maps.All(m.counting) {
+		for status, n := range maps.All(m.statusCounts) {
 			m.validators.WithLabelValues(status).Set(float64(n))
 		}
 	}
-	clear(m.counting)
+	clear(m.statusCounts)
 }

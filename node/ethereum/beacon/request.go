@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// answer holds what the beacon node has reported about the validators of one batch of keys.
-type answer struct {
+// batchResponse holds what the beacon node has reported about the validators of one batch of keys.
+type batchResponse struct {
 	final bool
-	of    map[validator.PublicKey]beaconapi.Validator
+	byKey map[validator.PublicKey]beaconapi.Validator
 	// unknown has the keys for which the beacon node gave no valid response. Such a key may still have a validator.
 	unknown map[validator.PublicKey]bool
 }
@@ -30,19 +30,19 @@ var errRefused = errors.New("the beacon node rejects too many keys")
 type batchRequest struct {
 	controller *Controller
 	state      string
-	// left is the number of requests that may still be sent.
-	left   int
-	answer answer
+	// requestsLeft is the number of requests that may still be sent.
+	requestsLeft int
+	answer       batchResponse
 }
 
-// ask reads the validators of keys. Keys that the beacon node rejects, and validators that cannot be decoded, are logged and
-// listed in answer.unknown. An error means that the whole batch failed.
-func (c *Controller) ask(ctx context.Context, state string, keys []*fsmpb.Key) (answer, error) {
-	q := &batchRequest{controller: c, state: state, left: maxRequests, answer: answer{
-		final: true, of: make(map[validator.PublicKey]beaconapi.Validator, len(keys)), unknown: make(map[validator.PublicKey]bool),
+// readBatch reads the validators of keys. Keys that the beacon node rejects, and validators that cannot be decoded, are logged and
+// listed in batchResponse.unknown. An error means that the whole batch failed.
+func (c *Controller) readBatch(ctx context.Context, state string, keys []*fsmpb.Key) (batchResponse, error) {
+	q := &batchRequest{controller: c, state: state, requestsLeft: maxRequests, answer: batchResponse{
+		final: true, byKey: make(map[validator.PublicKey]beaconapi.Validator, len(keys)), unknown: make(map[validator.PublicKey]bool),
 	}}
 	if err := q.request(ctx, keys); err != nil {
-		return answer{}, err
+		return batchResponse{}, err
 	}
 	return q.answer, nil
 }
@@ -50,10 +50,10 @@ func (c *Controller) ask(ctx context.Context, state string, keys []*fsmpb.Key) (
 // request reads the validators of the keys. If the beacon node rejects the request, each half of the keys is requested
 // separately.
 func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
-	if q.left == 0 {
+	if q.requestsLeft == 0 {
 		return errRefused
 	}
-	q.left--
+	q.requestsLeft--
 	a, err := q.controller.client.Validators(ctx, q.state, keystate.IDs(keys))
 	switch {
 	case err == nil:
@@ -86,17 +86,17 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 	unread := 0
 	for _, raw := range a.Data {
 		pubkey, v, err := beaconapi.ParseValidator(raw)
-		_, twice := q.answer.of[pubkey]
+		_, twice := q.answer.byKey[pubkey]
 		switch {
 		case err == nil && !asked[pubkey]:
 			continue // The validator was not requested.
 		case err == nil && !twice && !q.answer.unknown[pubkey]:
-			q.answer.of[pubkey] = v
+			q.answer.byKey[pubkey] = v
 			continue
 		case err == nil:
 			err = fmt.Errorf("duplicate validator %s", pubkey)
 		}
-		delete(q.answer.of, pubkey)
+		delete(q.answer.byKey, pubkey)
 		q.controller.logInvalid("invalid beacon node data ignored", err)
 		q.answer.unknown[pubkey] = true
 		if !asked[pubkey] {
@@ -106,7 +106,7 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 	// A validator that could not be decoded may belong to any requested key that has no result.
 	if unread > 0 {
 		for pubkey := range asked {
-			if _, found := q.answer.of[pubkey]; !found {
+			if _, found := q.answer.byKey[pubkey]; !found {
 				q.answer.unknown[pubkey] = true
 			}
 		}

@@ -25,7 +25,7 @@ func (r Rules) SyncDutyEnd(exitEpoch uint64) uint64 {
 	return (lastActive/period + 2) * period
 }
 
-// syncDuties says which exited validators a sync committee still needs. It serves one sweep with one beacon node.
+// syncDuties says which exited validators a sync committee still needs. It serves one scan with one beacon node.
 type syncDuties struct {
 	rules     Rules
 	perEpoch  uint64

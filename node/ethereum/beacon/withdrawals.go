@@ -24,9 +24,9 @@ const (
 )
 
 const (
-	// queuePatience is for all beacon nodes together.
-	queuePatience = 4 * time.Second
-	queueMemory   = time.Minute
+	// queueTimeout is for all beacon nodes together.
+	queueTimeout  = 4 * time.Second
+	queueCacheTTL = time.Minute
 )
 
 // withdrawalQueue is the result of one read of the queue.
@@ -79,7 +79,7 @@ func (e *Exits) useQueue(ctx context.Context, c *beaconapi.Client, validators ma
 
 func (e *Exits) tryQueue(ctx context.Context, use QueueUse) *withdrawalQueue {
 	last := e.withdrawals.Load()
-	isRecent := last != nil && time.Since(last.readAt) < queueMemory
+	isRecent := last != nil && time.Since(last.readAt) < queueCacheTTL
 	if isRecent && (use == RecallQueue || errors.Is(last.err, errSlowQueue)) {
 		return last
 	}
@@ -92,11 +92,11 @@ func (e *Exits) tryQueue(ctx context.Context, use QueueUse) *withdrawalQueue {
 
 // queueOfAnyNode gives each beacon node a share of the time, so that one that hangs leaves some for the others.
 func (e *Exits) queueOfAnyNode(ctx context.Context) *withdrawalQueue {
-	ctx, cancel := context.WithTimeout(ctx, queuePatience)
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	timedOut := false
 	queue, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (*withdrawalQueue, error) {
-		share, stop := context.WithTimeout(ctx, queuePatience/time.Duration(len(e.nodes.Clients)))
+		share, stop := context.WithTimeout(ctx, queueTimeout/time.Duration(len(e.nodes.Clients)))
 		defer stop()
 		read := readWithdrawals(share, c)
 		timedOut = timedOut || share.Err() != nil

@@ -17,11 +17,11 @@ import (
 func (s *Clients) disagreement() *waiting.Reason {
 	for _, what := range []struct {
 		name string
-		of   func(*facts) string // of returns "" while the value is unknown.
+		of   func(*chainFacts) string // of returns "" while the value is unknown.
 	}{
-		{"chain ID", func(f *facts) string { return f.chainID }},
-		{"genesis block", func(f *facts) string { return f.genesis.Hex() }},
-		{"code hash of the deposit contract", func(f *facts) string {
+		{"chain ID", func(f *chainFacts) string { return f.chainID }},
+		{"genesis block", func(f *chainFacts) string { return f.genesis.Hex() }},
+		{"code hash of the deposit contract", func(f *chainFacts) string {
 			if f.code == (common.Hash{}) {
 				return ""
 			}

@@ -1,7 +1,7 @@
 // Package chain reads blocks, receipts, nonces and the deposit contract from execution clients
 // over JSON-RPC. [Clients] selects one of several and fails over to another.
 //
-// The deposit controller uses the same client for a whole pass (one iteration of its loop), because receipts, nonces and
+// The deposit controller uses the same client for a whole iteration of its loop, because receipts, nonces and
 // events from different clients may be inconsistent. Before a block counts as final or a deposit as lost, the other clients
 // are asked too.
 package chain

@@ -19,9 +19,9 @@ const (
 	// maxLag is how many blocks a client may lag behind the most advanced client. Some lag is normal, because new blocks do not
 	// reach all clients at the same time.
 	maxLag = 3
-	// probeTimeout is the timeout of the requests that go to every client in each pass.
+	// probeTimeout is the timeout of the requests that go to every client in each iteration.
 	probeTimeout = 3 * time.Second
-	// A client that failed is skipped for a while, because a client that hangs would delay every pass. The backoff starts at
+	// A client that failed is skipped for a while, because a client that hangs would delay every iteration. The backoff starts at
 	// minBackoff and doubles with each failure, up to maxBackoff.
 	minBackoff = 5 * time.Second
 	maxBackoff = time.Minute
@@ -38,14 +38,14 @@ type Clients struct {
 
 // endpoint is one execution client and its last known status.
 type endpoint struct {
-	client  *Client
-	facts   *facts // facts is nil before the client's first response.
-	head    uint64
-	answers bool      // answers is set if the client responded in this pass.
-	problem string    // problem says why the client is skipped. It is empty if the client is usable.
-	retryAt time.Time // retryAt is the end of the backoff after a failure.
-	backoff sleep.Backoff
-	logged  bool // logged is set once problem was logged.
+	client    *Client
+	facts     *chainFacts // facts is nil before the client's first response.
+	head      uint64
+	responded bool      // responded is set if the client responded in this iteration.
+	problem   string    // problem says why the client is skipped. It is empty if the client is usable.
+	retryAt   time.Time // retryAt is the end of the backoff after a failure.
+	backoff   sleep.Backoff
+	logged    bool // logged is set once problem was logged.
 }
 
 // NewClients prepares all clients without connecting. Messages identify a client only by scheme and host, because the rest
@@ -68,7 +68,7 @@ func NewClients(services *outside.Services, urls []string, log *slog.Logger, now
 	return s, nil
 }
 
-// Choose selects the execution client for one pass (loop iteration) of the deposit controller. It keeps the current client
+// Choose selects the execution client for one iteration of the deposit controller. It keeps the current client
 // while that is usable, and otherwise takes the first usable one. It fails if the clients are on different chains. If only one
 // client is configured, Choose returns it without a health check.
 func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error) {
@@ -94,7 +94,7 @@ func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error
 	return nil, s.noneUsable()
 }
 
-func (e *endpoint) usable() bool { return e.answers && e.problem == "" }
+func (e *endpoint) usable() bool { return e.responded && e.problem == "" }
 
 func (s *Clients) use(e *endpoint) {
 	if s.current == e {
@@ -104,7 +104,7 @@ func (s *Clients) use(e *endpoint) {
 	if len(s.list) > 1 {
 		s.log.Info("execution client selected", "client", e.client.Host)
 	}
-	s.metrics.showUsed(s.list, e)
+	s.metrics.setUsed(s.list, e)
 }
 
 // probe checks the clients that are not in backoff. If none of them is usable, it also checks the clients in backoff.
@@ -112,28 +112,28 @@ func (s *Clients) probe(ctx context.Context, contract [20]byte) {
 	now := s.now()
 	var due, failed []*endpoint
 	for _, e := range s.list {
-		e.answers = false
+		e.responded = false
 		if now.Before(e.retryAt) {
 			failed = append(failed, e)
 		} else {
 			due = append(due, e)
 		}
 	}
-	s.askAll(ctx, due, contract)
+	s.updateStatuses(ctx, due, contract)
 	for _, e := range due {
 		if e.usable() {
 			return
 		}
 	}
-	s.askAll(ctx, failed, contract)
+	s.updateStatuses(ctx, failed, contract)
 }
 
-func (s *Clients) askAll(ctx context.Context, list []*endpoint, contract [20]byte) {
+func (s *Clients) updateStatuses(ctx context.Context, list []*endpoint, contract [20]byte) {
 	now := s.now()
 	var group sync.WaitGroup
 	for _, e := range list {
 		group.Go(func() {
-			if problem := e.ask(ctx, contract, now); problem != "" {
+			if problem := e.updateStatus(ctx, contract, now); problem != "" {
 				e.fail(problem, now)
 			}
 		})
@@ -142,7 +142,7 @@ func (s *Clients) askAll(ctx context.Context, list []*endpoint, contract [20]byt
 }
 
 func (e *endpoint) fail(problem string, now time.Time) {
-	e.answers = false
+	e.responded = false
 	e.problem = problem
 	e.retryAt = now.Add(e.backoff.Next())
 }
@@ -192,14 +192,14 @@ func (s *Clients) logChanges() {
 		}
 		e.logged = e.problem != ""
 	}
-	s.metrics.showUsable(s.list)
+	s.metrics.setUsable(s.list)
 }
 
 func (s *Clients) noneUsable() *waiting.Reason {
 	code := waiting.ChainUnreachable
 	reasons := make([]string, len(s.list))
 	for i, e := range s.list {
-		if e.answers {
+		if e.responded {
 			// A client that responds can be unusable here only because it is syncing.
 			code = waiting.ChainSyncing
 		}
@@ -213,7 +213,7 @@ func (s *Clients) noneUsable() *waiting.Reason {
 func (s *Clients) others() []*endpoint {
 	var list []*endpoint
 	for _, e := range s.list {
-		if e != s.current && e.answers {
+		if e != s.current && e.responded {
 			list = append(list, e)
 		}
 	}

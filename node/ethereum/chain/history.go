@@ -26,10 +26,10 @@ type History struct {
 
 // finalizedBlock is a block that is final according to the replicated state.
 type finalizedBlock struct {
-	number uint64
-	hash   common.Hash
-	reason string // reason says how the block is known to be final. It is used in error messages.
-	now    *Block // now is the block that the chain has at this number.
+	number  uint64
+	hash    common.Hash
+	reason  string // reason says how the block is known to be final. It is used in error messages.
+	onChain *Block // onChain is the block that the chain has at this number.
 }
 
 // HistoryChecker detects that a chain was reset. After a reset, the chain can have the same genesis block as before, but it
@@ -58,7 +58,7 @@ func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator
 	if !h.Known {
 		return h, nil
 	}
-	if least := signedAfter(view, chainID); least > uint64(s.Head.Number) {
+	if least := minHeadNumber(view, chainID); least > uint64(s.Head.Number) {
 		return h, MissingFinalBlock(c.URL, s, fmt.Sprintf("block %d, which was final when deposits were signed", least))
 	}
 	var err error
@@ -71,7 +71,7 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 	_, public := publicGenesis[chainID]
 	calls := make([]rpc.BatchElem, len(blocks))
 	for i := range blocks {
-		calls[i] = GetBlock(blocks[i].number, &blocks[i].now)
+		calls[i] = GetBlock(blocks[i].number, &blocks[i].onChain)
 	}
 	if err := c.AllButPruned(ctx, calls...); err != nil {
 		return 0, err
@@ -79,15 +79,15 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 	for i, b := range blocks {
 		text := fmt.Sprintf("block %d with hash %s, %s", b.number, b.hash, b.reason)
 		switch {
-		case b.now == nil && b.number > uint64(s.Head.Number):
+		case b.onChain == nil && b.number > uint64(s.Head.Number):
 			return 0, MissingFinalBlock(c.URL, s, text)
-		case IsPruned(calls[i].Error), b.now == nil && public && s.MayBePruned(b.number):
+		case IsPruned(calls[i].Error), b.onChain == nil && public && s.MayBePruned(b.number):
 			// The client has pruned this block, so skip the comparison. That is safe: public networks are never reset, and a
 			// reset of another network also shows in the funding account's nonces.
 			continue
-		case b.now == nil:
+		case b.onChain == nil:
 			return 0, c.MissingBlock(b.number)
-		case b.now.Hash != b.hash:
+		case b.onChain.Hash != b.hash:
 			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, "+
 				"or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
 		}
@@ -139,9 +139,9 @@ func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 		c.URL, number)
 }
 
-// signedAfter returns the block number that the chain must at least have reached. Each deposit transaction records which
+// minHeadNumber returns the block number that the chain must at least have reached. Each deposit transaction records which
 // block was final when it was signed. The result is the highest of these numbers among the deposits that are not final yet.
-func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
+func minHeadNumber(view *fsm.View, chainID uint64) (number uint64) {
 	for d := range OpenDeposits(view) {
 		if d.GetChainId() == chainID {
 			for _, a := range d.GetAttempts() {

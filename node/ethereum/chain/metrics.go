@@ -25,8 +25,8 @@ func NewMetrics() Metrics {
 	}
 }
 
-// showUsable sets the Usable gauge of each client. Like showUsed, it does nothing if m is nil.
-func (m *Metrics) showUsable(list []*endpoint) {
+// setUsable sets the Usable gauge of each client. Like setUsed, it does nothing if m is nil.
+func (m *Metrics) setUsable(list []*endpoint) {
 	for _, e := range list {
 		if m != nil {
 			m.Usable.WithLabelValues(e.client.Host).Set(gauge.OneIf(e.usable()))
@@ -34,7 +34,7 @@ func (m *Metrics) showUsable(list []*endpoint) {
 	}
 }
 
-func (m *Metrics) showUsed(list []*endpoint, used *endpoint) {
+func (m *Metrics) setUsed(list []*endpoint, used *endpoint) {
 	for _, e := range list {
 		if m != nil {
 			m.Used.WithLabelValues(e.client.Host).Set(gauge.OneIf(e == used))

@@ -16,16 +16,16 @@ import (
 // URL can switch to another chain.
 const codeMaxAge = 10 * time.Minute
 
-// facts identify a chain. They are equal for all clients of one chain.
-type facts struct {
+// chainFacts identify a chain. They are equal for all clients of one chain.
+type chainFacts struct {
 	chainID string
 	genesis common.Hash
 	code    common.Hash // code is the Keccak-256 hash of the deposit contract's code, or zero if unknown.
 	read    time.Time   // read is the time at which code was read.
 }
 
-// ask updates the client's status. It returns a description of the failure, or "" if the client responded properly.
-func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (problem string) {
+// updateStatus updates the client's status. It returns a description of the failure, or "" if the client responded properly.
+func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time.Time) (problem string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var chainID hexutil.Big
@@ -54,8 +54,8 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	if genesis == nil || head == nil {
 		return "it has no blocks"
 	}
-	f := facts{chainID: chainID.ToInt().String(), genesis: genesis.Hash}
-	e.answers = true
+	f := chainFacts{chainID: chainID.ToInt().String(), genesis: genesis.Hash}
+	e.responded = true
 	e.head = uint64(head.Number)
 	e.problem = SyncProblem(syncing)
 	e.backoff.Reset()

@@ -16,8 +16,8 @@ import (
 const (
 	// lookupTimeout limits the time that one execution client has for [Transactions].
 	lookupTimeout = 5 * time.Second
-	// examined is how many transactions at the end of a block are compared with the state and their receipts.
-	examined = 4
+	// maxExamined is how many transactions at the end of a block are compared with the state and their receipts.
+	maxExamined = 4
 )
 
 // Transaction says who sent a transaction to whom. All fields are zero if there is no such transaction.
@@ -85,7 +85,7 @@ func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transact
 			continue
 		}
 		list[i].To = *tx.To
-		if i < len(list)-examined {
+		if i < len(list)-maxExamined {
 			continue
 		}
 		if err := c.examine(ctx, tx.Hash, &list[i]); err != nil {

@@ -62,11 +62,11 @@ func Recorded(view *fsm.View, k *fsmpb.Key) Facts {
 	return Facts{View: view, Key: k, Open: view.OpenStakeChangeOf(k.GetPubkey()), Phase: PhaseOf(status), Status: status}
 }
 
-// report receives a condition with a detail for its sentence. It can receive one condition with several details.
-type report func(c condition, detail string)
+// reportFunc receives a condition with a detail for its sentence. It can receive one condition with several details.
+type reportFunc func(c condition, detail string)
 
 // list reports all conditions of the key.
-func (f Facts) list(has report) {
+func (f Facts) list(has reportFunc) {
 	f.listPhase(has)
 	f.listPending(has)
 	if f.Key == nil {
@@ -79,7 +79,7 @@ func (f Facts) list(has report) {
 	}
 }
 
-func (f Facts) listPhase(has report) {
+func (f Facts) listPhase(has reportFunc) {
 	switch {
 	case strings.HasSuffix(f.Status, "_slashed"):
 		has(slashed, f.Status)
@@ -95,7 +95,7 @@ func (f Facts) listPhase(has report) {
 	}
 }
 
-func (f Facts) listPending(has report) {
+func (f Facts) listPending(has reportFunc) {
 	if fsm.EndsValidator(f.Open.GetOperation()) {
 		has(exitRequested, f.Open.GetId())
 	}
@@ -116,7 +116,7 @@ func (f Facts) listPending(has report) {
 	}
 }
 
-func (f Facts) listState(has report) {
+func (f Facts) listState(has reportFunc) {
 	k := f.Key
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_FREE:
@@ -167,7 +167,7 @@ func retirementOf(k *fsmpb.Key) condition {
 	return retired
 }
 
-func (f Facts) listPauses(has report) {
+func (f Facts) listPauses(has reportFunc) {
 	if fsm.IsContradicted(f.Key) {
 		has(runsElsewhere, "")
 	}
@@ -201,7 +201,7 @@ func (f Facts) pausesOf(targets []*fsmpb.PauseTarget) (pauses []*fsmpb.Pause) {
 	return pauses
 }
 
-func (f Facts) listMove(has report) {
+func (f Facts) listMove(has reportFunc) {
 	holder := f.Key.GetHolder()
 	nextHolder := holder
 	switch {

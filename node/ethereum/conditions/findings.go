@@ -20,8 +20,8 @@ type Finding struct {
 	Keys []*fsmpb.Key
 }
 
-// tally collects the keys that have one condition.
-type tally struct {
+// conditionTally collects the keys that have one condition.
+type conditionTally struct {
 	keys []*fsmpb.Key
 	// details has the number of keys for each detail.
 	details     map[string]int
@@ -31,7 +31,7 @@ type tally struct {
 
 // Check returns one finding for each condition of the keys that matters to the operation.
 func Check(op Operation, keys ...Facts) (findings []Finding) {
-	var tallies [conditionCount]tally
+	var tallies [conditionCount]conditionTally
 	for _, f := range keys {
 		f.list(func(c condition, detail string) {
 			if table[c][op] != Allow {
@@ -67,7 +67,7 @@ func Warnings(op Operation, key Facts) (warnings []string) {
 	return warnings
 }
 
-func (t *tally) add(f Facts, detail string) {
+func (t *conditionTally) add(f Facts, detail string) {
 	if t.details == nil {
 		t.details = make(map[string]int)
 	}
@@ -80,7 +80,7 @@ func (t *tally) add(f Facts, detail string) {
 }
 
 // text names every detail, however many there are, because a pod that it omitted would pay its deposits again.
-func (t *tally) text(s sentence, op Operation) string {
+func (t *conditionTally) text(s sentence, op Operation) string {
 	details := slices.Sorted(maps.Keys(t.details))
 	for i, detail := range details {
 		if n := t.details[detail]; n < len(t.keys) {

@@ -28,8 +28,8 @@ func (x *Index) Anchor() uint64 {
 	return x.anchor
 }
 
-// start returns the first block to index.
-func (x *Index) start() uint64 {
+// startBlock returns the first block to index.
+func (x *Index) startBlock() uint64 {
 	if x.anchor > 0 {
 		return x.anchor + 1
 	}
@@ -37,7 +37,7 @@ func (x *Index) start() uint64 {
 }
 
 func (x *Index) wasComplete() bool {
-	return slices.ContainsFunc(x.read, func(c checkpoint) bool { return c.counted })
+	return slices.ContainsFunc(x.checkpoints, func(c checkpoint) bool { return c.counted })
 }
 
 // needsAnchor reports whether the index should skip ahead and rely on the beacon state for the events that it lacks. An
@@ -45,10 +45,10 @@ func (x *Index) wasComplete() bool {
 func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && e.IsFinal(x.next())
+	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && e.IsFinal(x.nextBlock())
 	wasComplete = x.wasComplete()
 	lacksAnchor := x.anchor == 0 && x.base > 0
-	needs = !wasComplete || stuck || e.MayBePruned(x.next()) || lacksAnchor
+	needs = !wasComplete || stuck || e.MayBePruned(x.nextBlock()) || lacksAnchor
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 

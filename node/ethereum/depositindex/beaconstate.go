@@ -35,11 +35,11 @@ type beaconState struct {
 	newest uint64 // newest is the highest block that can have been finalized when the deposit queue was read.
 	// pending has the queued deposits of each key, oldest first. Their signatures may be invalid.
 	pending map[validator.PublicKey][]validator.DepositData
-	answers map[validator.PublicKey]answer // answers caches the lookups of validators.
+	answers map[validator.PublicKey]validatorLookup // answers caches the lookups of validators.
 }
 
-// answer is the result of looking up a key's validator.
-type answer struct {
+// validatorLookup is the result of looking up a key's validator.
+type validatorLookup struct {
 	block     uint64                 // block is the finalized block at the time of the lookup.
 	validator *validator.DepositData // validator is nil if the key had none.
 }
@@ -66,7 +66,7 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock u
 		return nil, err
 	}
 	s := &beaconState{
-		block: block, pending: make(map[validator.PublicKey][]validator.DepositData), answers: make(map[validator.PublicKey]answer),
+		block: block, pending: make(map[validator.PublicKey][]validator.DepositData), answers: make(map[validator.PublicKey]validatorLookup),
 	}
 	err = x.cfg.Beacon.Pending(ctx, func(d validator.DepositData) {
 		s.pending[d.PublicKey] = append(s.pending[d.PublicKey], d)
@@ -136,7 +136,7 @@ func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...valid
 func (x *Index) earlierOrAtGenesis(
 	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
 ) (map[validator.PublicKey]*Event, error) {
-	found, err := x.earlier(ctx, c, keys, counts)
+	found, err := x.depositsBeforeAnchor(ctx, c, keys, counts)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (x *Index) earlierOrAtGenesis(
 	return found, nil
 }
 
-func (x *Index) earlier(
+func (x *Index) depositsBeforeAnchor(
 	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
 ) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
@@ -210,10 +210,10 @@ func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []valid
 		return err
 	}
 	for _, key := range keys {
-		s.answers[key] = answer{block: uint64(block.Number)}
+		s.answers[key] = validatorLookup{block: uint64(block.Number)}
 	}
 	for _, v := range validators {
-		s.answers[v.PublicKey] = answer{block: uint64(block.Number), validator: &v}
+		s.answers[v.PublicKey] = validatorLookup{block: uint64(block.Number), validator: &v}
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next ui
 	slices.SortFunc(q.logs, func(a, b *types.Log) int {
 		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), cmp.Compare(a.Index, b.Index))
 	})
-	next = x.last().next
+	next = x.lastCheckpoint().next
 	for _, log := range q.logs {
 		event, err := chain.ParseDepositEvent(log, x.cfg.Network.DepositContract)
 		if err != nil {
@@ -78,13 +78,13 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 // missingEvent builds the error for a DepositEvent that the execution client does not return, with advice for the operator.
 // evidence says how we know that the event exists.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
-	start := x.start()
+	start := x.startBlock()
 	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
 		url, index, start, evidence)
 	switch {
 	case x.anchor > 0:
 		text += ": use a client that keeps recent logs, or wait until these blocks are final"
-	case len(x.read) == 0 && x.baseErr != nil:
+	case len(x.checkpoints) == 0 && x.baseErr != nil:
 		text += fmt.Sprintf(": the number of deposits before --deposit-start-block %d is unknown (%v): use a client that keeps old states, "+
 			"or set a block before the first deposit", start, x.baseErr)
 	case start > 0:
@@ -108,18 +108,18 @@ func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	x.gap = w
 	if first || now.Sub(x.gapSince) >= readAgainAfter {
 		x.gapSince = now
-		x.gapAsked = nil
+		x.gapClients = nil
 	}
-	if slices.Contains(x.gapAsked, client) {
+	if slices.Contains(x.gapClients, client) {
 		return w
 	}
-	x.gapAsked = append(x.gapAsked, client)
+	x.gapClients = append(x.gapClients, client)
 	if first {
 		return w
 	}
 	kept := 0
-	for i, c := range x.read {
-		if c.counted || c.next < x.last().next {
+	for i, c := range x.checkpoints {
+		if c.counted || c.next < x.lastCheckpoint().next {
 			kept = i + 1
 		}
 	}

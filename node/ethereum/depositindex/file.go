@@ -60,7 +60,7 @@ func openIndexFile(path string, temporary bool) (*indexFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open deposit index %s: %w", path, err)
 	}
-	err = f.change(func(c *change) error {
+	err = f.update(func(c *writeTx) error {
 		for _, name := range [][]byte{bucketAbout, bucketBlocks, bucketEvents} {
 			if _, err := c.tx.CreateBucketIfNotExists(name); err != nil {
 				return err
@@ -94,7 +94,7 @@ type indexContent struct {
 	identity    string // identity is empty in a new file.
 	start, base uint64
 	final       *checkpoint
-	read        []checkpoint
+	checkpoints []checkpoint
 	events      uint64
 }
 
@@ -102,33 +102,33 @@ func (f *indexFile) load() (content indexContent, err error) {
 	err = f.view(func(tx *bbolt.Tx) error {
 		about := tx.Bucket(bucketAbout)
 		content.identity = string(about.Get(rowIdentity))
-		content.start = number(about.Get(rowStart))
-		content.base = number(about.Get(rowBase))
-		if anchor := number(about.Get(rowAnchor)); anchor+1 == content.start {
+		content.start = decodeUint64(about.Get(rowStart))
+		content.base = decodeUint64(about.Get(rowBase))
+		if anchor := decodeUint64(about.Get(rowAnchor)); anchor+1 == content.start {
 			content.anchor = anchor
 		}
-		_, content.events = sumOf(about.Get(rowSum))
+		_, content.events = decodeSumRow(about.Get(rowSum))
 		if row := about.Get(rowFinal); len(row) > 8 {
-			final, err := checkpointOf(row[:8], row[8:])
+			final, err := decodeCheckpoint(row[:8], row[8:])
 			if err != nil {
 				return err
 			}
 			content.final = &final
 		}
 		return tx.Bucket(bucketBlocks).ForEach(func(k, v []byte) error {
-			c, err := checkpointOf(k, v)
-			content.read = append(content.read, c)
+			c, err := decodeCheckpoint(k, v)
+			content.checkpoints = append(content.checkpoints, c)
 			return err
 		})
 	})
 	return content, err
 }
 
-func (f *indexFile) seen(key validator.PublicKey) (events []Event, err error) {
+func (f *indexFile) eventsOf(key validator.PublicKey) (events []Event, err error) {
 	err = f.view(func(tx *bbolt.Tx) error {
 		cursor := tx.Bucket(bucketEvents).Cursor()
 		for k, v := cursor.Seek(key[:]); bytes.HasPrefix(k, key[:]); k, v = cursor.Next() {
-			event, err := eventOf(k, v)
+			event, err := decodeEvent(k, v)
 			if err != nil {
 				return err
 			}
@@ -146,19 +146,19 @@ func (f *indexFile) view(do func(*bbolt.Tx) error) error {
 	return nil
 }
 
-// change is one write transaction. It keeps the file's checksum (rowsSum) and its number of events up to date.
-type change struct {
+// writeTx is one write transaction. It keeps the file's checksum (rowsSum) and its number of events up to date.
+type writeTx struct {
 	tx     *bbolt.Tx
 	sum    rowsSum
 	events uint64
 }
 
-func (f *indexFile) change(do func(*change) error) error {
+func (f *indexFile) update(do func(*writeTx) error) error {
 	err := recoverFaults(func() error {
 		return f.db.Update(func(tx *bbolt.Tx) error {
-			c := &change{tx: tx}
+			c := &writeTx{tx: tx}
 			if about := tx.Bucket(bucketAbout); about != nil {
-				c.sum, c.events = sumOf(about.Get(rowSum))
+				c.sum, c.events = decodeSumRow(about.Get(rowSum))
 			}
 			if err := do(c); err != nil {
 				return err
@@ -168,7 +168,7 @@ func (f *indexFile) change(do func(*change) error) error {
 					return err
 				}
 			}
-			return tx.Bucket(bucketAbout).Put(rowSum, append(c.sum.bytes(), bigEndian(c.events)...))
+			return tx.Bucket(bucketAbout).Put(rowSum, append(c.sum.bytes(), encodeUint64(c.events)...))
 		})
 	})
 	if err != nil {
@@ -177,26 +177,26 @@ func (f *indexFile) change(do func(*change) error) error {
 	return nil
 }
 
-func (c *change) set(bucket, key, value []byte) error {
-	if err := c.delete(bucket, key); err != nil {
+func (w *writeTx) set(bucket, key, value []byte) error {
+	if err := w.delete(bucket, key); err != nil {
 		return err
 	}
-	c.sum.add(bucket, key, value)
+	w.sum.add(bucket, key, value)
 	if &bucket[0] == &bucketEvents[0] {
-		c.events++
+		w.events++
 	}
-	return c.tx.Bucket(bucket).Put(key, value)
+	return w.tx.Bucket(bucket).Put(key, value)
 }
 
-func (c *change) delete(bucket, key []byte) error {
-	b := c.tx.Bucket(bucket)
+func (w *writeTx) delete(bucket, key []byte) error {
+	b := w.tx.Bucket(bucket)
 	old := b.Get(key)
 	if old == nil {
 		return nil
 	}
-	c.sum.subtract(bucket, key, old)
+	w.sum.subtract(bucket, key, old)
 	if &bucket[0] == &bucketEvents[0] {
-		c.events--
+		w.events--
 	}
 	return b.Delete(key)
 }
@@ -230,7 +230,7 @@ func (s *rowsSum) bytes() []byte {
 func rowHash(bucket, key, value []byte) (words [4]uint64) {
 	h := sha256.New()
 	for _, part := range [][]byte{bucket, key, value} {
-		_, _ = h.Write(bigEndian(uint64(len(part))))
+		_, _ = h.Write(encodeUint64(uint64(len(part))))
 		_, _ = h.Write(part)
 	}
 	var digest [sha256.Size]byte
@@ -241,7 +241,7 @@ func rowHash(bucket, key, value []byte) (words [4]uint64) {
 	return words
 }
 
-func sumOf(row []byte) (sum rowsSum, events uint64) {
+func decodeSumRow(row []byte) (sum rowsSum, events uint64) {
 	if len(row) != 40 {
 		return sum, 0
 	}
@@ -251,7 +251,7 @@ func sumOf(row []byte) (sum rowsSum, events uint64) {
 	return sum, binary.BigEndian.Uint64(row[32:])
 }
 
-func number(row []byte) uint64 {
+func decodeUint64(row []byte) uint64 {
 	if len(row) != 8 {
 		return 0
 	}

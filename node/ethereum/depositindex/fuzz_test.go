@@ -96,7 +96,7 @@ func FuzzIndexFile(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "index.db")
 	file, err := openIndexFile(path, true)
 	require.NoError(f, err)
-	require.NoError(f, file.change(func(c *change) error {
+	require.NoError(f, file.update(func(c *writeTx) error {
 		key, value := sampleEvent(1).row()
 		checkKey, checkValue := checkpoint{number: 1, next: 1}.row()
 		return errors.Join(c.set(bucketEvents, key, value), c.set(bucketBlocks, checkKey, checkValue))
@@ -120,7 +120,7 @@ func FuzzIndexFile(f *testing.F) {
 		if _, err := file.load(); err != nil {
 			require.ErrorIs(t, err, errDamagedIndex)
 		}
-		if _, err := file.seen(sampleEvent(1).Key); err != nil {
+		if _, err := file.eventsOf(sampleEvent(1).Key); err != nil {
 			require.ErrorIs(t, err, errDamagedIndex)
 		}
 	})

@@ -23,20 +23,20 @@ type headAnswer struct {
 type headAnswers struct {
 	mu    sync.Mutex
 	until time.Time
-	of    map[validator.PublicKey]headAnswer
+	byKey map[validator.PublicKey]headAnswer
 }
 
-// recall returns the answers that have not expired, and the keys that have none.
-func (h *headAnswers) recall(now time.Time, keys []validator.PublicKey) (map[validator.PublicKey]headAnswer, []validator.PublicKey) {
+// get returns the answers that have not expired, and the keys that have none.
+func (h *headAnswers) get(now time.Time, keys []validator.PublicKey) (map[validator.PublicKey]headAnswer, []validator.PublicKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !now.Before(h.until) || len(h.of) > maxAnswers {
-		h.of = nil
+	if !now.Before(h.until) || len(h.byKey) > maxAnswers {
+		h.byKey = nil
 	}
 	known := make(map[validator.PublicKey]headAnswer)
 	var unknown []validator.PublicKey
 	for _, key := range keys {
-		if a, answered := h.of[key]; answered {
+		if a, answered := h.byKey[key]; answered {
 			known[key] = a
 		} else {
 			unknown = append(unknown, key)
@@ -45,15 +45,15 @@ func (h *headAnswers) recall(now time.Time, keys []validator.PublicKey) (map[val
 	return known, unknown
 }
 
-// keep stores answers. They all expire together with the oldest one.
-func (h *headAnswers) keep(answers map[validator.PublicKey]headAnswer, until time.Time) {
+// put stores answers. They all expire together with the oldest one.
+func (h *headAnswers) put(answers map[validator.PublicKey]headAnswer, until time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.of == nil {
-		h.of = make(map[validator.PublicKey]headAnswer)
+	if h.byKey == nil {
+		h.byKey = make(map[validator.PublicKey]headAnswer)
 		h.until = until
 	}
-	maps.Copy(h.of, answers)
+	maps.Copy(h.byKey, answers)
 }
 
 // SeesGenesis reports whether keys can have a validator without an event, and the index can look such keys up.
@@ -89,7 +89,7 @@ func (x *Index) askHead(ctx context.Context, keys []validator.PublicKey) (map[va
 	if !x.SeesGenesis() {
 		return map[validator.PublicKey]headAnswer{}, nil
 	}
-	answers, unknown := x.headState.recall(x.cfg.Now(), keys)
+	answers, unknown := x.headState.get(x.cfg.Now(), keys)
 	if len(unknown) == 0 {
 		return answers, nil
 	}
@@ -107,6 +107,6 @@ func (x *Index) askHead(ctx context.Context, keys []validator.PublicKey) (map[va
 		stake := &Event{Key: v.PublicKey, Credentials: v.Credentials, AmountGwei: v.AmountGwei}
 		answers[v.PublicKey] = headAnswer{hasValidator: true, genesis: stake}
 	}
-	x.headState.keep(answers, x.cfg.Now().Add(cmp.Or(x.cfg.HeadMemory, defaultHeadMemory)))
+	x.headState.put(answers, x.cfg.Now().Add(cmp.Or(x.cfg.HeadMemory, defaultHeadMemory)))
 	return answers, nil
 }

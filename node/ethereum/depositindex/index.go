@@ -48,32 +48,32 @@ type Index struct {
 
 	headState headAnswers
 
-	mu       sync.Mutex
-	path     string
-	scratch  string // scratch is a temporary folder, used if no path is configured. Close deletes it.
-	file     *indexFile
-	identity string // identity identifies the chain and the contract; see rowIdentity.
-	events   uint64
-	base     uint64       // base is the number of events before the start block.
-	baseErr  error        // baseErr says why base is unknown. base is 0 in that case.
-	read     []checkpoint // read has the checkpoints in ascending order.
-	final    *checkpoint  // final is the newest known final block.
-	anchor   uint64
-	spans    map[string]*span // spans has the number of blocks per request, by client URL.
-	gapAsked []string         // gapAsked lists the execution clients whose responses have lacked an event since gapSince.
-	version  uint64           // version grows with every change of the file.
-	head     uint64           // head is the number of the newest known block.
-	gap      *waiting.Reason  // gap says which event is missing. It is nil if none is.
-	gapSince time.Time        // gapSince is when an event was found missing. It is reset for a retry every readAgainAfter.
-	failure  *waiting.Reason  // failure says why the last update failed.
-	closed   bool
-	added    []validator.PublicKey // added has the keys with new events since the last Drain.
-	overflow bool                  // overflow is set if more than maxAdded keys had new events.
+	mu          sync.Mutex
+	path        string
+	tempDir     string // tempDir is a temporary folder, used if no path is configured. Close deletes it.
+	file        *indexFile
+	identity    string // identity identifies the chain and the contract; see rowIdentity.
+	events      uint64
+	base        uint64       // base is the number of events before the start block.
+	baseErr     error        // baseErr says why base is unknown. base is 0 in that case.
+	checkpoints []checkpoint // checkpoints has the checkpoints in ascending order.
+	final       *checkpoint  // final is the newest known final block.
+	anchor      uint64
+	rangeSizers map[string]*rangeSizer // rangeSizers has the number of blocks per request, by client URL.
+	gapClients  []string               // gapClients lists the execution clients whose responses have lacked an event since gapSince.
+	version     uint64                 // version grows with every change of the file.
+	head        uint64                 // head is the number of the newest known block.
+	gap         *waiting.Reason        // gap says which event is missing. It is nil if none is.
+	gapSince    time.Time              // gapSince is when an event was found missing. It is reset for a retry every readAgainAfter.
+	failure     *waiting.Reason        // failure says why the last update failed.
+	closed      bool
+	added       []validator.PublicKey // added has the keys with new events since the last Drain.
+	overflow    bool                  // overflow is set if more than maxAdded keys had new events.
 }
 
 // New returns an index without opening its file.
 func New(cfg Config) *Index {
-	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, spans: make(map[string]*span), wake: make(chan chan<- struct{})}
+	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, rangeSizers: make(map[string]*rangeSizer), wake: make(chan chan<- struct{})}
 }
 
 // Close closes the file. The index cannot be used afterwards.
@@ -86,8 +86,8 @@ func (x *Index) Close() error {
 		err = x.file.close()
 		x.file = nil
 	}
-	if x.scratch != "" {
-		err = errors.Join(err, os.RemoveAll(x.scratch))
+	if x.tempDir != "" {
+		err = errors.Join(err, os.RemoveAll(x.tempDir))
 	}
 	return err
 }
@@ -111,15 +111,15 @@ func (x *Index) openFor(id chainIdentity) error {
 			return x.toReason(err)
 		}
 	}
-	return x.toReason(x.write(func(c *change) error { return x.writeIdentity(c, want) }, func() { x.identity = want }))
+	return x.toReason(x.write(func(c *writeTx) error { return x.writeIdentity(c, want) }, func() { x.identity = want }))
 }
 
-func (x *Index) writeIdentity(c *change, identity string) error {
+func (x *Index) writeIdentity(c *writeTx, identity string) error {
 	return errors.Join(c.set(bucketAbout, rowIdentity, []byte(identity)), x.writeStart(c))
 }
 
-func (x *Index) writeStart(c *change) error {
-	return errors.Join(c.set(bucketAbout, rowStart, bigEndian(x.start())), c.set(bucketAbout, rowAnchor, bigEndian(x.anchor)))
+func (x *Index) writeStart(c *writeTx) error {
+	return errors.Join(c.set(bucketAbout, rowStart, encodeUint64(x.startBlock())), c.set(bucketAbout, rowAnchor, encodeUint64(x.anchor)))
 }
 
 // open opens the file and reads its checkpoints. It replaces a damaged file.
@@ -132,16 +132,16 @@ func (x *Index) open() error {
 		if err != nil {
 			return fmt.Errorf("create a folder for the deposit index: %w", err)
 		}
-		x.scratch = folder
+		x.tempDir = folder
 		x.path = filepath.Join(folder, "deposit-events.db")
 	}
-	file, err := openIndexFile(x.path, x.scratch != "")
+	file, err := openIndexFile(x.path, x.tempDir != "")
 	if errors.Is(err, errDamagedIndex) {
 		x.log.Warn("rebuilding damaged deposit index: reorged events are lost", "file", x.path, "error", err)
 		if err := removeIndexFile(x.path); err != nil {
 			return err
 		}
-		file, err = openIndexFile(x.path, x.scratch != "")
+		file, err = openIndexFile(x.path, x.tempDir != "")
 	}
 	if err != nil {
 		return err
@@ -155,33 +155,33 @@ func (x *Index) open() error {
 	x.identity = content.identity
 	x.base = content.base
 	x.baseErr = nil
-	x.read = content.read
+	x.checkpoints = content.checkpoints
 	x.final = content.final
 	x.events = content.events
 	if x.cfg.Beacon != nil && content.anchor > 0 {
 		x.anchor = content.anchor
 	}
-	if content.identity != "" && content.start != x.start() {
-		x.log.Info("rebuilding deposit index: start block changed", "file", x.path, "was", content.start, "is", x.start())
+	if content.identity != "" && content.start != x.startBlock() {
+		x.log.Info("rebuilding deposit index: start block changed", "file", x.path, "was", content.start, "is", x.startBlock())
 		return x.restart()
 	}
-	if len(x.read) > 0 {
-		x.log.Info("deposit index loaded", "file", x.path, "block", x.last().number, "events", x.events)
+	if len(x.checkpoints) > 0 {
+		x.log.Info("deposit index loaded", "file", x.path, "block", x.lastCheckpoint().number, "events", x.events)
 	}
 	return nil
 }
 
 // restart removes all checkpoints, so that all blocks are read again. It keeps the events.
 func (x *Index) restart() error {
-	return x.write(func(c *change) error {
+	return x.write(func(c *writeTx) error {
 		var errs []error
-		for _, old := range x.read {
-			errs = append(errs, c.delete(bucketBlocks, bigEndian(old.number)))
+		for _, old := range x.checkpoints {
+			errs = append(errs, c.delete(bucketBlocks, encodeUint64(old.number)))
 		}
 		errs = append(errs, c.delete(bucketAbout, rowFinal), c.delete(bucketAbout, rowBase), x.writeStart(c))
 		return errors.Join(errs...)
 	}, func() {
-		x.read = nil
+		x.checkpoints = nil
 		x.final = nil
 		x.base = 0
 		x.baseErr = nil
@@ -189,12 +189,12 @@ func (x *Index) restart() error {
 }
 
 // write runs do in one transaction on the file. If the transaction succeeds, it calls onCommit.
-func (x *Index) write(do func(*change) error, onCommit func()) error {
+func (x *Index) write(do func(*writeTx) error, onCommit func()) error {
 	if x.file == nil {
 		return fmt.Errorf("deposit index: %w", os.ErrClosed)
 	}
 	var events uint64
-	err := x.file.change(func(c *change) error {
+	err := x.file.update(func(c *writeTx) error {
 		err := do(c)
 		events = c.events
 		return err
@@ -216,7 +216,7 @@ func (x *Index) discard() error {
 	file := x.file
 	x.file = nil
 	x.identity = ""
-	x.read = nil
+	x.checkpoints = nil
 	x.final = nil
 	x.version++
 	if file == nil {
@@ -250,7 +250,7 @@ func (x *Index) Seen(key validator.PublicKey) ([]Event, error) {
 	if file == nil {
 		return nil, waiting.For(waiting.IndexFailed, "the deposit index is not open")
 	}
-	events, err := file.seen(key)
+	events, err := file.eventsOf(key)
 	if errors.Is(err, errDamagedIndex) {
 		x.mu.Lock()
 		if x.file == file {
@@ -290,20 +290,20 @@ func (x *Index) Drain() (added []validator.PublicKey, overflow bool) {
 	return added, overflow
 }
 
-// last returns the newest checkpoint.
-func (x *Index) last() checkpoint {
-	if len(x.read) == 0 {
+// lastCheckpoint returns the newest checkpoint.
+func (x *Index) lastCheckpoint() checkpoint {
+	if len(x.checkpoints) == 0 {
 		return checkpoint{next: x.base}
 	}
-	return x.read[len(x.read)-1]
+	return x.checkpoints[len(x.checkpoints)-1]
 }
 
-// next returns the first block that is not indexed.
-func (x *Index) next() uint64 {
-	if len(x.read) == 0 {
-		return x.start()
+// nextBlock returns the first block that is not indexed.
+func (x *Index) nextBlock() uint64 {
+	if len(x.checkpoints) == 0 {
+		return x.startBlock()
 	}
-	return x.last().number + 1
+	return x.lastCheckpoint().number + 1
 }
 
 // Status is the progress of a node's deposit index.
@@ -323,8 +323,8 @@ type Status struct {
 func (x *Index) Status() Status {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	s := Status{NextBlock: x.next(), Head: x.head, Events: x.events}
-	last := x.last()
+	s := Status{NextBlock: x.nextBlock(), Head: x.head, Events: x.events}
+	last := x.lastCheckpoint()
 	s.Complete = last.counted && last.number >= x.head && x.failure == nil
 	for _, w := range []*waiting.Reason{x.failure, x.gap} {
 		if w != nil {

@@ -123,7 +123,7 @@ func TestIndexContinuesAfterARestart(t *testing.T) {
 	rounds := 0
 	for complete := false; !complete; rounds++ {
 		x := New(s.cfg)
-		*x.spanOf(s.url) = span{blocks: 10, hold: holdRequests} // so that a short chain needs several updates
+		*x.rangeSizerOf(s.url) = rangeSizer{blocks: 10, hold: holdRequests} // so that a short chain needs several updates
 		var err error
 		complete, err = s.round(x)
 		require.NoError(t, err)
@@ -152,7 +152,7 @@ func TestIndexReducesRequests(t *testing.T) {
 	_, err := s.round(x)
 	requireWaits(t, err, waiting.ChainUnreachable, "EOF")
 	for err != nil {
-		require.Greater(t, x.spanOf(s.url).blocks, uint64(4))
+		require.Greater(t, x.rangeSizerOf(s.url).blocks, uint64(4))
 		_, err = s.round(x)
 	}
 	s.set(func(f *fakeChain) { f.most = 0 })

@@ -33,14 +33,14 @@ func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h c
 		return false, err
 	}
 	for n := 0; ; n++ {
-		q := x.plan(c.URL, uint64(e.Head.Number), final)
+		q := x.nextQuery(c.URL, uint64(e.Head.Number), final)
 		if q == nil {
 			return x.includes(ctx, c, e.Head)
 		}
 		if n == requests {
 			return false, nil
 		}
-		if err := x.ask(ctx, c, q); err != nil {
+		if err := x.readRange(ctx, c, q); err != nil {
 			return false, err
 		}
 		if !q.refused {
@@ -55,12 +55,12 @@ func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h c
 // earlier block of the same chain.
 func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (bool, error) {
 	x.mu.Lock()
-	last := x.last()
-	if !last.counted && len(x.read) > 0 {
+	last := x.lastCheckpoint()
+	if !last.counted && len(x.checkpoints) > 0 {
 		// Nothing proves that the newest checkpoint has all events. Only a checkpoint at the head of the chain is compared
 		// with the contract's deposit count, and this one was not at the head when it was written. Drop it, so that the next
 		// update reads its blocks again.
-		err := x.keepCheckpoints(len(x.read) - 1)
+		err := x.keepCheckpoints(len(x.checkpoints) - 1)
 		x.mu.Unlock()
 		return false, x.toReason(err)
 	}
@@ -93,26 +93,26 @@ type eventQuery struct {
 	count, base   *countResult
 }
 
-// plan returns the next request, nil if the index has reached the head.
-func (x *Index) plan(client string, head uint64, final *chain.Block) *eventQuery {
+// nextQuery returns the next request, nil if the index has reached the head.
+func (x *Index) nextQuery(client string, head uint64, final *chain.Block) *eventQuery {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	from := x.next()
+	from := x.nextBlock()
 	if created := x.cfg.Network.DepositContractBlock; created <= head {
 		from = max(from, created)
 	}
 	if from > head {
 		return nil
 	}
-	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.spanOf(client).blocks-1), final: final}
-	q.isFirst = len(x.read) == 0 && x.start() > 0
+	q := &eventQuery{version: x.version, from: from, to: min(head, from+x.rangeSizerOf(client).blocks-1), final: final}
+	q.isFirst = len(x.checkpoints) == 0 && x.startBlock() > 0
 	q.isHead = q.to == head
 	return q
 }
 
-// ask reads one range of blocks. It reads the last block's header before and after the events, to
+// readRange reads one range of blocks. It reads the last block's header before and after the events, to
 // detect a reorg.
-func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
+func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	contract := common.Address(x.cfg.Network.DepositContract)
 	calls := []rpc.BatchElem{chain.GetBlock(q.to, &q.before), x.getEvents(q.from, q.to, &q.logs)}
 	if q.isHead {
@@ -125,7 +125,7 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	}
 	calls = append(calls, chain.GetBlock(q.to, &q.after))
 	if err := c.Batch(ctx, calls); err != nil {
-		x.shorten(c.URL, q) // Request fewer blocks next time, because the response may have been too large.
+		x.shrinkRange(c.URL, q) // Request fewer blocks next time, because the response may have been too large.
 		return err
 	}
 	for i, call := range calls {
@@ -141,7 +141,7 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 		err = errNoBlock
 	}
 	q.refused = err != nil
-	if q.refused && (chain.IsPruned(err) || !x.shorten(c.URL, q)) {
+	if q.refused && (chain.IsPruned(err) || !x.shrinkRange(c.URL, q)) {
 		return waiting.For(waiting.EventsIncomplete,
 			"execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
 			c.URL, q.from, err, x.beaconHint())
@@ -165,11 +165,11 @@ func (x *Index) getEvents(from, to uint64, logs *chain.Logs) rpc.BatchElem {
 	}}}
 }
 
-// shorten reduces the number of blocks per request. It returns false if the request was already for a single block.
-func (x *Index) shorten(client string, q *eventQuery) bool {
+// shrinkRange reduces the number of blocks per request. It returns false if the request was already for a single block.
+func (x *Index) shrinkRange(client string, q *eventQuery) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.spanOf(client).refused(q.to - q.from + 1)
+	x.rangeSizerOf(client).refused(q.to - q.from + 1)
 	return q.to > q.from
 }
 
@@ -197,30 +197,30 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 	}
 	if gap != nil {
 		// An event is missing, so no checkpoint is written. The events that did arrive are valid and are stored.
-		err := x.write(func(c *change) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
+		err := x.write(func(c *writeTx) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
 		return errors.Join(x.toReason(err), x.recordGap(url, gap))
 	}
 	to := checkpoint{number: q.to, hash: q.before.Hash, next: next, counted: q.count != nil}
-	x.spanOf(url).accepted(len(events))
+	x.rangeSizerOf(url).accepted(len(events))
 	return x.toReason(x.advance(q.final, to, events))
 }
 
 // advance stores events and their checkpoint in one transaction.
 func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) error {
-	read, dropped := dropOldCheckpoints(append(slices.Clone(x.read), to))
+	read, dropped := dropOldCheckpoints(append(slices.Clone(x.checkpoints), to))
 	final := x.final
 	if f := finalNow; f != nil && (final == nil || uint64(f.Number) > final.number) {
 		final = &checkpoint{number: uint64(f.Number), hash: f.Hash}
 	}
-	return x.write(func(c *change) error {
+	return x.write(func(c *writeTx) error {
 		for _, old := range dropped {
-			if err := c.delete(bucketBlocks, bigEndian(old.number)); err != nil {
+			if err := c.delete(bucketBlocks, encodeUint64(old.number)); err != nil {
 				return err
 			}
 		}
 		errs := []error{putEvents(c, events)}
-		if len(x.read) == 0 {
-			errs = append(errs, c.set(bucketAbout, rowBase, bigEndian(x.base)))
+		if len(x.checkpoints) == 0 {
+			errs = append(errs, c.set(bucketAbout, rowBase, encodeUint64(x.base)))
 		}
 		if final != x.final {
 			key, value := final.row()
@@ -229,7 +229,7 @@ func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) er
 		key, value := to.row()
 		return errors.Join(append(errs, c.set(bucketBlocks, key, value))...)
 	}, func() {
-		x.read = read
+		x.checkpoints = read
 		x.final = final
 		x.noteAdded(events)
 		if to.counted {
@@ -239,7 +239,7 @@ func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) er
 	})
 }
 
-func putEvents(c *change, events []Event) error {
+func putEvents(c *writeTx, events []Event) error {
 	for _, event := range events {
 		key, value := event.row()
 		if err := c.set(bucketEvents, key, value); err != nil {

@@ -80,7 +80,7 @@ func (e Event) row() (key, value []byte) {
 	return key, binary.BigEndian.AppendUint64(append([]byte(nil), e.Credentials[:]...), e.AmountGwei)
 }
 
-func eventOf(key, value []byte) (Event, error) {
+func decodeEvent(key, value []byte) (Event, error) {
 	if len(key) != eventKeyLength || len(value) != eventValueLength {
 		return Event{}, fmt.Errorf("%w: event with a key of %d and a value of %d bytes", errDamagedIndex, len(key), len(value))
 	}
@@ -96,12 +96,12 @@ func eventOf(key, value []byte) (Event, error) {
 func (c checkpoint) row() (key, value []byte) {
 	value = binary.BigEndian.AppendUint64(append(make([]byte, 0, checkpointLength), c.hash[:]...), c.next)
 	if c.counted {
-		return bigEndian(c.number), append(value, 1)
+		return encodeUint64(c.number), append(value, 1)
 	}
-	return bigEndian(c.number), append(value, 0)
+	return encodeUint64(c.number), append(value, 0)
 }
 
-func checkpointOf(key, value []byte) (checkpoint, error) {
+func decodeCheckpoint(key, value []byte) (checkpoint, error) {
 	if len(key) != 8 || len(value) != checkpointLength {
 		return checkpoint{}, fmt.Errorf("%w: checkpoint with a key of %d and a value of %d bytes", errDamagedIndex, len(key), len(value))
 	}
@@ -111,4 +111,4 @@ func checkpointOf(key, value []byte) (checkpoint, error) {
 	}, nil
 }
 
-func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+func encodeUint64(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }

@@ -48,9 +48,9 @@ func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h c
 
 // newestBelow returns the newest checkpoint whose block number is at most head, or nil if there is none.
 func (x *Index) newestBelow(head uint64) *checkpoint {
-	for i := len(x.read) - 1; i >= 0; i-- {
-		if x.read[i].number <= head {
-			return &x.read[i]
+	for i := len(x.checkpoints) - 1; i >= 0; i-- {
+		if x.checkpoints[i].number <= head {
+			return &x.checkpoints[i]
 		}
 	}
 	return nil
@@ -66,16 +66,16 @@ func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, ur
 		return false, nil
 	}
 	kept := 0
-	for last != nil && kept < len(x.read) && x.read[kept].number <= last.number {
+	for last != nil && kept < len(x.checkpoints) && x.checkpoints[kept].number <= last.number {
 		kept++
 	}
 	if kept > 0 && !last.is(now) {
 		return false, x.toReason(x.keepCheckpoints(kept - 1))
 	}
-	if kept == len(x.read) {
+	if kept == len(x.checkpoints) {
 		return true, nil
 	}
-	if beyond := x.last().number; beyond-uint64(e.Head.Number) > recentCheckpoints {
+	if beyond := x.lastCheckpoint().number; beyond-uint64(e.Head.Number) > recentCheckpoints {
 		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, but the deposit index is at block %d: "+
 			"wait until the client has synced; if its chain was reset, use another client",
 			url, uint64(e.Head.Number), beyond)
@@ -85,14 +85,14 @@ func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, ur
 
 // keepCheckpoints keeps the given number of oldest checkpoints and drops the rest.
 func (x *Index) keepCheckpoints(kept int) error {
-	return x.write(func(c *change) error {
-		for _, old := range x.read[kept:] {
-			if err := c.delete(bucketBlocks, bigEndian(old.number)); err != nil {
+	return x.write(func(c *writeTx) error {
+		for _, old := range x.checkpoints[kept:] {
+			if err := c.delete(bucketBlocks, encodeUint64(old.number)); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, func() { x.read = x.read[:kept:kept] })
+	}, func() { x.checkpoints = x.checkpoints[:kept:kept] })
 }
 
 // handleOtherChain resolves a conflict: the index has recorded a block (known) as final, but the execution client's chain

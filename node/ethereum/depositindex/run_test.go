@@ -69,20 +69,20 @@ func TestOutdatedResponseIsIgnored(t *testing.T) {
 	e, err := c.ReadStatus(t.Context(), s.cfg.Network, s.cfg.Confirmations, nil, nil)
 	require.NoError(t, err)
 	require.NoError(t, x.openFor(chainIdentity{chainID: fakeNetwork.ChainID, genesis: e.Genesis.Hash, contract: fakeNetwork.DepositContract}))
-	first := x.plan(s.url, 50, nil)
-	late := x.plan(s.url, 50, nil)
+	first := x.nextQuery(s.url, 50, nil)
+	late := x.nextQuery(s.url, 50, nil)
 	for _, q := range []*eventQuery{first, late} {
-		require.NoError(t, x.ask(t.Context(), c, q))
+		require.NoError(t, x.readRange(t.Context(), c, q))
 		require.NoError(t, x.storeResponse(c.URL, q))
 	}
 	status := x.Status()
 	require.Equal(t, uint64(51), status.NextBlock)
 	require.Empty(t, status.Code, "the same events again would look like a gap")
-	require.Len(t, x.read, 1)
+	require.Len(t, x.checkpoints, 1)
 	s.requireAll(x)
 }
 
-// After a concurrent update, the head of a pass must still be in the same chain.
+// After a concurrent update, the head of an iteration must still be in the same chain.
 func TestIndexAheadOfTheHead(t *testing.T) {
 	t.Parallel()
 	s := newIndexScene(t, 50, 2)

@@ -11,9 +11,9 @@ const (
 	holdRequests = 100
 )
 
-// span adapts the number of blocks in one log request to what an execution client accepts. Most RPC providers limit that
+// rangeSizer adapts the number of blocks in one log request to what an execution client accepts. Most RPC providers limit that
 // number.
-type span struct {
+type rangeSizer struct {
 	blocks uint64
 	// before saves the value that blocks had before failed requests began to halve it. It is 0 after a success.
 	before uint64
@@ -24,21 +24,21 @@ type span struct {
 	hold int
 }
 
-func (x *Index) spanOf(client string) *span {
-	if x.spans[client] == nil {
-		x.spans[client] = &span{blocks: firstBlocks}
+func (x *Index) rangeSizerOf(client string) *rangeSizer {
+	if x.rangeSizers[client] == nil {
+		x.rangeSizers[client] = &rangeSizer{blocks: firstBlocks}
 	}
-	return x.spans[client]
+	return x.rangeSizers[client]
 }
 
-func (s *span) refused(asked uint64) {
+func (s *rangeSizer) refused(asked uint64) {
 	s.before = max(s.before, s.blocks)
 	s.failed = asked == 1
 	s.blocks = max(1, min(s.blocks, asked)/2)
 	s.hold = holdRequests
 }
 
-func (s *span) accepted(events int) {
+func (s *rangeSizer) accepted(events int) {
 	switch {
 	case s.failed:
 		s.blocks = s.before

@@ -48,14 +48,15 @@ func verifyIndexFile(path string) error {
 	if info.Size() == 0 {
 		return nil // bbolt initializes an empty file.
 	}
-	v := &verifier{file: file, size: info.Size()}
+	v := &fileVerifier{file: file, size: info.Size()}
 	if err := v.verify(); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
 }
 
-type verifier struct {
+// fileVerifier reads the pages of a bbolt file without bbolt, and sums up its rows.
+type fileVerifier struct {
 	file     io.ReaderAt
 	size     int64
 	pageSize uint64
@@ -68,11 +69,11 @@ type verifier struct {
 	floor    []byte // floor is the lower bound for the next key. It comes from the parent branch pages.
 }
 
-func damaged(format string, args ...any) error {
+func damagedError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errDamagedIndex, fmt.Sprintf(format, args...))
 }
 
-func (v *verifier) verify() error {
+func (v *fileVerifier) verify() error {
 	root, err := v.meta()
 	if err != nil {
 		return err
@@ -81,20 +82,20 @@ func (v *verifier) verify() error {
 	if err := v.tree(root, nil); err != nil {
 		return err
 	}
-	written, events := sumOf(v.written)
+	written, events := decodeSumRow(v.written)
 	if written != v.sum || events != v.events {
-		return damaged("wrong sum of all rows, with %d events", v.events)
+		return damagedError("wrong sum of all rows, with %d events", v.events)
 	}
 	return nil
 }
 
 // meta finds the newest intact meta page and returns the page of the root bucket.
-func (v *verifier) meta() (root uint64, err error) {
+func (v *fileVerifier) meta() (root uint64, err error) {
 	var newest uint64
 	found := false
 	first := make([]byte, min(v.size, 2*maxPageSize))
 	if _, err := v.file.ReadAt(first, 0); err != nil {
-		return 0, damaged("%v", err)
+		return 0, damagedError("%v", err)
 	}
 	// The second meta page follows the first one. The page size is not known yet, so every possible offset is tried.
 	for at := 0; at+pageHeader+64 <= len(first); at += 512 {
@@ -116,48 +117,48 @@ func (v *verifier) meta() (root uint64, err error) {
 		}
 	}
 	if !found {
-		return 0, damaged("no valid meta page")
+		return 0, damagedError("no valid meta page")
 	}
 	if v.pages > uint64(v.size)/v.pageSize { //nolint:gosec // the size of a file
-		return 0, damaged("%d bytes, expected at least %d pages of %d", v.size, v.pages, v.pageSize)
+		return 0, damagedError("%d bytes, expected at least %d pages of %d", v.size, v.pages, v.pageSize)
 	}
 	return root, nil
 }
 
 // tree reads a page and all pages below it; bucket is nil for the root.
-func (v *verifier) tree(id uint64, bucket []byte) error {
+func (v *fileVerifier) tree(id uint64, bucket []byte) error {
 	if id < 2 || id >= v.pages {
-		return damaged("invalid page number %d of %d", id, v.pages)
+		return damagedError("invalid page number %d of %d", id, v.pages)
 	}
 	header := make([]byte, pageHeader)
 	if _, err := v.file.ReadAt(header, int64(id*v.pageSize)); err != nil { //nolint:gosec // within the file
-		return damaged("page %d: %v", id, err)
+		return damagedError("page %d: %v", id, err)
 	}
 	overflow := uint64(binary.LittleEndian.Uint32(header[12:]))
 	if binary.LittleEndian.Uint64(header) != id || id+overflow >= v.pages {
-		return damaged("page %d has number %d and %d overflow pages", id, binary.LittleEndian.Uint64(header), overflow)
+		return damagedError("page %d has number %d and %d overflow pages", id, binary.LittleEndian.Uint64(header), overflow)
 	}
 	for i := id; i <= id+overflow; i++ {
 		if v.visited[i/64]&(1<<(i%64)) != 0 {
-			return damaged("page %d has two parents", i)
+			return damagedError("page %d has two parents", i)
 		}
 		v.visited[i/64] |= 1 << (i % 64)
 	}
 	page := make([]byte, (1+overflow)*v.pageSize)
 	if _, err := v.file.ReadAt(page, int64(id*v.pageSize)); err != nil { //nolint:gosec // within the file
-		return damaged("page %d: %v", id, err)
+		return damagedError("page %d: %v", id, err)
 	}
 	return v.page(page, bucket)
 }
 
-func (v *verifier) page(page, bucket []byte) error {
+func (v *fileVerifier) page(page, bucket []byte) error {
 	flags := binary.LittleEndian.Uint16(page[8:])
 	count := int(binary.LittleEndian.Uint16(page[10:]))
 	unknownKind := flags != branchPage && flags != leafPage
 	wronglyEmpty := count == 0 && (flags == branchPage || v.floor != nil)
 	if unknownKind || pageHeader+count*pageHeader > len(page) || wronglyEmpty {
 		// Only a leaf without a parent branch may be empty.
-		return damaged("page of type %d with %d entries", flags, count)
+		return damagedError("page of type %d with %d entries", flags, count)
 	}
 	for i := range count {
 		entry := page[pageHeader+i*pageHeader:]
@@ -171,13 +172,13 @@ func (v *verifier) page(page, bucket []byte) error {
 		keySize := uint64(binary.LittleEndian.Uint32(entry[8:]))
 		valueSize := uint64(binary.LittleEndian.Uint32(entry[12:]))
 		if position+keySize+valueSize > uint64(len(entry)) {
-			return damaged("an entry reaches beyond its page")
+			return damagedError("an entry reaches beyond its page")
 		}
 		key := entry[position:][:keySize]
 		value := entry[position+keySize:][:valueSize]
 		notAscending := v.last != nil && bytes.Compare(v.last, key) >= 0
 		if notAscending || bytes.Compare(v.floor, key) > 0 {
-			return damaged("rows out of order")
+			return damagedError("rows out of order")
 		}
 		v.last = bytes.Clone(key)
 		v.floor = nil
@@ -190,23 +191,23 @@ func (v *verifier) page(page, bucket []byte) error {
 
 // branch checks the key in an entry of a branch page, and then reads the entry's child page. The key matters because a wrong
 // one would hide rows from lookups.
-func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
+func (v *fileVerifier) branch(entry []byte, i int, bucket []byte) error {
 	position := uint64(binary.LittleEndian.Uint32(entry))
 	keySize := uint64(binary.LittleEndian.Uint32(entry[4:]))
 	if position+keySize > uint64(len(entry)) {
-		return damaged("an entry reaches beyond its page")
+		return damagedError("an entry reaches beyond its page")
 	}
 	key := entry[position:][:keySize]
 	notAscending := i > 0 && bytes.Compare(v.last, key) >= 0
 	if keySize == 0 || notAscending || bytes.Compare(v.floor, key) > 0 {
-		return damaged("branches out of order")
+		return damagedError("branches out of order")
 	}
 	v.floor = bytes.Clone(key)
 	return v.tree(binary.LittleEndian.Uint64(entry[8:]), bucket)
 }
 
 // row adds a key-value pair to the checksum. If the value is a bucket, row reads the contents of that bucket instead.
-func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
+func (v *fileVerifier) row(bucket, key, value []byte, isBucket bool) error {
 	if isBucket {
 		last := v.last
 		v.last = nil
@@ -219,11 +220,11 @@ func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
 	bucketTooShort := isBucket && len(value) < pageHeader
 	switch {
 	case isBucket != (bucket == nil) || bucketTooShort:
-		return damaged("bucket in the wrong place")
+		return damagedError("bucket in the wrong place")
 	case isBucket && binary.LittleEndian.Uint64(value) != 0:
 		return v.tree(binary.LittleEndian.Uint64(value), key)
 	case isBucket && len(value) < 2*pageHeader:
-		return damaged("bucket without a page")
+		return damagedError("bucket without a page")
 	case isBucket:
 		return v.page(value[pageHeader:], key)
 	case string(bucket) == string(bucketAbout) && string(key) == string(rowSum):

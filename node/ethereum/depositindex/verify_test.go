@@ -21,7 +21,7 @@ func writeIndex(t *testing.T, path string, events int) {
 	f, err := openIndexFile(path, false)
 	require.NoError(t, err)
 	for from := 0; from < events; from += 100 {
-		require.NoError(t, f.change(func(c *change) error {
+		require.NoError(t, f.update(func(c *writeTx) error {
 			for i := from; i < min(from+100, events); i++ {
 				key, value := sampleEvent(i).row()
 				if err := c.set(bucketEvents, key, value); err != nil {
@@ -53,9 +53,9 @@ func readable(t require.TestingT, path string, events int) bool {
 	content, err := f.load()
 	require.NoError(t, err)
 	require.LessOrEqual(t, content.events, uint64(events))
-	require.Len(t, content.read, int(content.events)/100, "events and how far reading has come")
+	require.Len(t, content.checkpoints, int(content.events)/100, "events and how far reading has come")
 	for i := range int(content.events) {
-		seen, err := f.seen(sampleEvent(i).Key)
+		seen, err := f.eventsOf(sampleEvent(i).Key)
 		require.NoError(t, err)
 		require.Equal(t, []Event{sampleEvent(i)}, seen)
 	}
@@ -67,7 +67,7 @@ func TestDamagedIndex(t *testing.T) {
 	const events = 300
 	path := filepath.Join(t.TempDir(), "events.db")
 	writeIndex(t, path, events)
-	sound, err := os.ReadFile(path)
+	intact, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.True(t, readable(t, path, events))
 	page := os.Getpagesize()
@@ -87,7 +87,7 @@ func TestDamagedIndex(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "events.db")
-			require.NoError(t, os.WriteFile(path, damage(bytes.Clone(sound)), 0o600))
+			require.NoError(t, os.WriteFile(path, damage(bytes.Clone(intact)), 0o600))
 			require.False(t, readable(t, path, events))
 		})
 	}
@@ -115,11 +115,11 @@ func TestAnyDamage(t *testing.T) {
 	const events = 200
 	folder := t.TempDir()
 	writeIndex(t, filepath.Join(folder, "sound"), events)
-	sound, err := os.ReadFile(filepath.Join(folder, "sound"))
+	intact, err := os.ReadFile(filepath.Join(folder, "sound"))
 	require.NoError(t, err)
 	path := filepath.Join(folder, "changed")
 	rapid.Check(t, func(t *rapid.T) {
-		changed := bytes.Clone(sound)
+		changed := bytes.Clone(intact)
 		if rapid.Bool().Draw(t, "cut") {
 			changed = changed[:rapid.IntRange(1, len(changed)).Draw(t, "length")]
 		}

@@ -16,20 +16,20 @@ import (
 
 // openAccount records the funding account and its next nonce, unless the state already has the account. It waits until the
 // account has no pending transactions, because the next nonce is uncertain until then.
-func (p *pass) openAccount(ctx context.Context) error {
-	if p.account(p.view) != nil || !p.cfg.Pays() {
+func (it *depositIteration) openAccount(ctx context.Context) error {
+	if it.account(it.view) != nil || !it.cfg.Pays() {
 		return nil
 	}
-	address := p.cfg.Funding.Address()
-	if p.chain.pending != p.chain.latest {
+	address := it.cfg.Funding.Address()
+	if it.chain.pending != it.chain.latest {
 		return waiting.For(waiting.PendingTransactions, "funding account %s has %d pending transactions: "+
 			"deposits start when they are included; after that no other program may use this account",
-			address, p.chain.pending-p.chain.latest)
+			address, it.chain.pending-it.chain.latest)
 	}
-	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.OpenAccount{
+	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.OpenAccount{
 		Account: &fsmpb.Account{
-			ChainId: p.cfg.Network.ChainID, GenesisHash: p.chain.Genesis.Hash[:],
-			Address: address[:], NextNonce: p.chain.latest,
+			ChainId: it.cfg.Network.ChainID, GenesisHash: it.chain.Genesis.Hash[:],
+			Address: address[:], NextNonce: it.chain.latest,
 		},
 	}))
 	if err != nil {
@@ -44,23 +44,23 @@ func (c *Controller) account(view *fsm.View) *fsmpb.Account {
 	return view.Account(c.cfg.Network.ChainID, address[:])
 }
 
-// ours reports whether the transaction was signed by the funding account on this chain.
-func (p *pass) ours(d transaction) bool {
-	return p.onChain(d) && [20]byte(d.GetAccount()) == p.cfg.Funding.Address()
+// isOwnTransaction reports whether the transaction was signed by the funding account on this chain.
+func (it *depositIteration) isOwnTransaction(d transaction) bool {
+	return it.isForThisChain(d) && [20]byte(d.GetAccount()) == it.cfg.Funding.Address()
 }
 
-// onChain reports whether the transaction was signed for this chain.
-func (p *pass) onChain(d transaction) bool {
-	return d.GetChainId() == p.cfg.Network.ChainID && len(d.GetAccount()) == 20
+// isForThisChain reports whether the transaction was signed for this chain.
+func (it *depositIteration) isForThisChain(d transaction) bool {
+	return d.GetChainId() == it.cfg.Network.ChainID && len(d.GetAccount()) == 20
 }
 
 // otherAccounts returns calls that read the nonces of former funding accounts. It includes only accounts with transactions
 // that are not final yet. The calls store their results in the returned map.
-func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
+func (it *depositIteration) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
 	used := make(map[common.Address]*hexutil.Uint64)
 	var calls []rpc.BatchElem
-	for _, d := range openTransactions(p.view) {
-		if !p.onChain(d) || p.ours(d) || used[common.Address(d.GetAccount())] != nil {
+	for _, d := range openTransactions(it.view) {
+		if !it.isForThisChain(d) || it.isOwnTransaction(d) || used[common.Address(d.GetAccount())] != nil {
 			continue
 		}
 		account := common.Address(d.GetAccount())
@@ -73,34 +73,34 @@ func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchE
 // checkNonces returns a reason to wait if the funding account's nonces on the chain contradict the state. The state was read
 // before the chain, and only this leader signs transactions. So if the chain has a higher nonce than the state, another
 // program has used the account.
-func (p *pass) checkNonces() *waiting.Reason {
-	account := p.account(p.view)
+func (it *depositIteration) checkNonces() *waiting.Reason {
+	account := it.account(it.view)
 	if account == nil {
 		return nil
 	}
-	address := p.cfg.Funding.Address()
+	address := it.cfg.Funding.Address()
 	next := account.GetNextNonce()
-	if p.chain.latest > next {
-		return p.foreignNonceReason(account)
+	if it.chain.latest > next {
+		return it.foreignNonceReason(account)
 	}
-	if p.chain.pending > next {
+	if it.chain.pending > next {
 		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending transaction with nonce %d, "+
 			"the next deposit has nonce %d: when that transaction is included, run keysteward deposits resume, "+
 			"or set an account that only Keysteward uses (--funding-keystore)",
-			address, p.chain.pending-1, next)
+			address, it.chain.pending-1, next)
 	}
 	// Detect a chain that was reset. The cluster has signed transactions for the nonces from p.chain.latest up to next-1, but
 	// the chain has not used these nonces. So each of them must belong to a transaction that is not final yet. If one does
 	// not, the chain has lost a transaction that the cluster recorded as final.
 	open := make(map[uint64]bool)
-	for _, d := range openTransactions(p.view) {
-		if p.ours(d) {
+	for _, d := range openTransactions(it.view) {
+		if it.isOwnTransaction(d) {
 			for _, a := range d.GetAttempts() {
 				open[a.GetNonce()] = true
 			}
 		}
 	}
-	for nonce := p.chain.latest; nonce < next; nonce++ {
+	for nonce := it.chain.latest; nonce < next; nonce++ {
 		if !open[nonce] {
 			return waiting.For(waiting.ChainReset, "the finalized transaction of funding account %s with nonce %d is missing: "+
 				"the chain was reset, or --execution-rpc leads to another chain", address, nonce)

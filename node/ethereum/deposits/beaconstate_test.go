@@ -36,12 +36,12 @@ func (s *scene) useBeacon(validators, pending uint64) *chainBeacon {
 	return b
 }
 
-// requireWaits makes passes and checks that nothing is signed.
+// requireWaits runs iterations and checks that nothing is signed.
 func (s *scene) requireWaits(d *Controller, leader Session, code waiting.Code) {
 	s.t.Helper()
 	before := len(openTransactions(s.Machine.View()))
 	for range 2 {
-		require.NoError(s.t, d.pass(s.t.Context(), leader))
+		require.NoError(s.t, d.iterate(s.t.Context(), leader))
 		require.Equal(s.t, string(code), s.Status(), s.Detail())
 	}
 	require.Len(s.t, openTransactions(s.Machine.View()), before)
@@ -69,7 +69,7 @@ func testPrunedHistory(t *testing.T, fork string, rules chaintest.Fork, validato
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState(), "in the first pass: %s", s.Detail())
 	require.Equal(t, []uint64{0, 1, 2}, s.adopted())
 	s.runUntilStable(d, leader)
@@ -102,7 +102,7 @@ func TestDepositThatLeavesTheQueueIsFound(t *testing.T) {
 				}
 			}
 		})
-		require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+		require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 		require.Equal(t, []uint64{0}, s.adopted(), "after request %d", at)
 		b.Set(func(*beacontest.Node) { reached = n >= at })
 	}
@@ -113,11 +113,11 @@ func TestDepositsWaitForTheBeaconNode(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	b := s.useBeacon(0, 0)
 	leader := s.Begin()
-	var old, good beacontest.State
+	var old, payable beacontest.State
 	b.Finalize()
 	b.Set(func(node *beacontest.Node) { old = node.State })
 	b.Finalize()
-	b.Set(func(node *beacontest.Node) { good = node.State })
+	b.Set(func(node *beacontest.Node) { payable = node.State })
 	resetTo := func(chain beacontest.State) {
 		b.Set(func(node *beacontest.Node) {
 			node.State = chain
@@ -125,7 +125,7 @@ func TestDepositsWaitForTheBeaconNode(t *testing.T) {
 		})
 	}
 	running := s.controller()
-	require.NoError(t, running.pass(t.Context(), leader))
+	require.NoError(t, running.iterate(t.Context(), leader))
 	s.Ask("a", 1)
 	for code, fault := range map[waiting.Code]func(*beacontest.Node){
 		waiting.BeaconUnreachable: func(node *beacontest.Node) { node.Down = true },
@@ -133,14 +133,14 @@ func TestDepositsWaitForTheBeaconNode(t *testing.T) {
 		waiting.BeaconOptimistic:  func(node *beacontest.Node) { node.Optimistic = true },
 		waiting.BeaconDisagrees:   func(node *beacontest.Node) { node.Final.Payload.Hash[0]++ },
 	} {
-		resetTo(good)
+		resetTo(payable)
 		b.Set(fault)
 		s.requireWaits(running, leader, code)
 		s.requireWaits(s.controller(), leader, code)
 	}
 	resetTo(old) // older than the queue that was read
 	s.requireWaits(running, leader, waiting.BeaconSyncing)
-	resetTo(good)
+	resetTo(payable)
 	s.runUntilStable(running, leader)
 	s.requirePaid(1)
 }
@@ -159,7 +159,7 @@ func TestEventsAreReadIfTheBeaconStateLacksDeposits(t *testing.T) {
 		b.Finalize()
 		b.Set(change)
 		d := s.controller()
-		require.NoError(t, d.pass(t.Context(), s.Begin()))
+		require.NoError(t, d.iterate(t.Context(), s.Begin()))
 		require.Zero(t, d.Index().Anchor(), name)
 		require.Equal(t, []uint64{0}, s.adopted(), name)
 	}
@@ -253,7 +253,7 @@ func TestDepositBeforeTheAnchorIsNotLost(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Ask("a", 1)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	s.useBeacon(0, 0).Finalize()
 	s.Front.Changing(instead("eth_getTransactionReceipt", "null"))
 	d := s.controller()

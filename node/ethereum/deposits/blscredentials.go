@@ -20,29 +20,29 @@ type laterFork struct {
 
 // checkCredentials holds back a deposit with BLS credentials once any fork after Gloas is scheduled. Heze burns such deposits
 // when they leave the queue (EIP-8365), which can take weeks, so no distance to the fork is safe.
-func (p *pass) checkCredentials(ctx context.Context, view *fsm.View, k *fsmpb.Key) *waiting.Reason {
-	hasBLS := p.cfg.Withdrawal.Kind == BLS && view.TermsOf(k) == nil
-	if !hasBLS || p.cfg.ForkAfterGloas == nil {
+func (it *depositIteration) checkCredentials(ctx context.Context, view *fsm.View, k *fsmpb.Key) *waiting.Reason {
+	hasBLS := it.cfg.Withdrawal.Kind == BLS && view.TermsOf(k) == nil
+	if !hasBLS || it.cfg.ForkAfterGloas == nil {
 		return nil
 	}
-	if !p.forksRead {
-		p.forksRead = true
-		p.forkWait = p.checkLaterForks(ctx)
+	if !it.forksRead {
+		it.forksRead = true
+		it.forkWait = it.checkLaterForks(ctx)
 	}
-	return p.forkWait
+	return it.forkWait
 }
 
-func (p *pass) checkLaterForks(ctx context.Context) *waiting.Reason {
-	if p.laterFork.name == "" || p.cfg.Now().Sub(p.laterFork.readAt) >= laterForkMemory {
-		name, err := p.cfg.ForkAfterGloas(ctx)
+func (it *depositIteration) checkLaterForks(ctx context.Context) *waiting.Reason {
+	if it.laterFork.name == "" || it.cfg.Now().Sub(it.laterFork.readAt) >= laterForkMemory {
+		name, err := it.cfg.ForkAfterGloas(ctx)
 		if err != nil {
 			return waiting.For(waiting.BeaconUnreachable, "cannot check whether a fork burns deposits with BLS credentials: %v", err)
 		}
-		p.laterFork = laterFork{name, p.cfg.Now()}
+		it.laterFork = laterFork{name, it.cfg.Now()}
 	}
-	if p.laterFork.name == "" {
+	if it.laterFork.name == "" {
 		return nil
 	}
 	return waiting.For(waiting.BLSCredentials, "the fork %s is scheduled, and can burn a deposit with BLS withdrawal credentials (0x00): "+
-		"replace --bls-withdrawal by --withdrawal-address on all servers", p.laterFork.name)
+		"replace --bls-withdrawal by --withdrawal-address on all servers", it.laterFork.name)
 }

@@ -23,14 +23,14 @@ func TestCanceledDepositIsNotSignedAgainAfterTheFlagsWereCorrected(t *testing.T)
 		s.Backend.Commit() // so that there are final blocks
 	}
 	s.Front.Hook(noSending, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	canceled := slices.Collect(s.Machine.View().Deposits(nil))[0].GetPubkey()
 	s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
 	s.mine()
 	s.Front.Hook(nil, nil)
 	for range 5 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.NotEmpty(t, s.Machine.View().Deposit(canceled).GetLosses())
 
@@ -40,7 +40,7 @@ func TestCanceledDepositIsNotSignedAgainAfterTheFlagsWereCorrected(t *testing.T)
 	d = s.controller()
 	leader = s.Begin()
 	for range 12 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
 	}
 	view := s.Machine.View()

@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-// chainView is the data that the controller reads from the chain at the start of a pass.
+// chainView is the data that the controller reads from the chain at the start of an iteration.
 type chainView struct {
 	chain.Status
 
@@ -32,46 +32,46 @@ type chainView struct {
 	// latest is the funding account's next nonce if only included transactions are counted. pending also counts the pending
 	// transactions.
 	latest, pending uint64
-	// used has the next unused nonce of each account. It covers the funding account, and former funding accounts with
+	// nextNonces has the next unused nonce of each account. It covers the funding account, and former funding accounts with
 	// transactions that are not final yet.
-	used map[common.Address]uint64
+	nextNonces map[common.Address]uint64
 }
 
 // readChain selects a client, reads the chain's status and verifies that it is the right chain.
-func (p *pass) readChain(ctx context.Context) (err error) {
+func (it *depositIteration) readChain(ctx context.Context) (err error) {
 	defer func() {
 		w := (*waiting.Reason)(nil)
-		p.metrics.syncing.WithLabelValues().Set(gauge.OneIf(errors.As(err, &w) && w.Code == waiting.ChainSyncing))
-		p.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil))
+		it.metrics.syncing.WithLabelValues().Set(gauge.OneIf(errors.As(err, &w) && w.Code == waiting.ChainSyncing))
+		it.metrics.Up.WithLabelValues().Set(gauge.OneIf(err == nil))
 		if err != nil {
-			p.checked = false
+			it.contractChecked = false
 		}
 	}()
-	if err := p.connect(ctx); err != nil {
+	if err := it.connect(ctx); err != nil {
 		return err
 	}
-	if err := p.readChainView(ctx); err != nil {
+	if err := it.readChainView(ctx); err != nil {
 		return err
 	}
-	p.watchHead()
-	p.history, err = p.historyChecker.Check(ctx, p.client, p.cfg.Network, p.view, p.chain.Status)
+	it.watchHead()
+	it.history, err = it.historyChecker.Check(ctx, it.client, it.cfg.Network, it.view, it.chain.Status)
 	if err != nil {
 		return err
 	}
-	if err := p.clients.AgreeOnFinal(ctx, p.chain.Status); err != nil {
+	if err := it.clients.AgreeOnFinal(ctx, it.chain.Status); err != nil {
 		return err
 	}
-	if p.checked {
+	if it.contractChecked {
 		return nil
 	}
-	if err := p.client.CheckContract(ctx, p.cfg.Network); err != nil {
+	if err := it.client.CheckContract(ctx, it.cfg.Network); err != nil {
 		return err
 	}
-	p.checked = true
+	it.contractChecked = true
 	return nil
 }
 
-// connect selects the client for this pass.
+// connect selects the client for this iteration.
 func (c *Controller) connect(ctx context.Context) (err error) {
 	if c.clients == nil {
 		c.clients, err = chain.NewClients(c.cfg.Services, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics)
@@ -81,26 +81,26 @@ func (c *Controller) connect(ctx context.Context) (err error) {
 	}
 	before := c.client
 	c.client, err = c.clients.Choose(ctx, c.cfg.Network.DepositContract)
-	c.checked = c.checked && c.client == before
+	c.contractChecked = c.contractChecked && c.client == before
 	return err
 }
 
-func (p *pass) readChainView(ctx context.Context) (err error) {
-	cfg := p.cfg
-	c := p.client
+func (it *depositIteration) readChainView(ctx context.Context) (err error) {
+	cfg := it.cfg
+	c := it.client
 	account := cfg.Funding.Address()
 	var balance, tip hexutil.Big
 	var latest, pending hexutil.Uint64
 	var syncing json.RawMessage
-	used, others := p.otherAccounts()
-	must := slices.Concat(others, []rpc.BatchElem{
+	used, others := it.otherAccounts()
+	required := slices.Concat(others, []rpc.BatchElem{
 		chain.GetNonce(account, "latest", &latest),
 		chain.GetNonce(account, "pending", &pending),
 		{Method: "eth_getBalance", Args: []any{account, "latest"}, Result: &balance},
-		{Method: "eth_getCode", Args: []any{account, "latest"}, Result: &p.chain.code},
+		{Method: "eth_getCode", Args: []any{account, "latest"}, Result: &it.chain.code},
 		{Method: "eth_maxPriorityFeePerGas", Result: &tip},
 	})
-	p.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, must, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
+	it.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, required, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
 	if problem := chain.SyncProblem(syncing); problem != "" {
 		// This check comes before the check of err, because a syncing client has no state yet and fails the other calls.
 		return waiting.For(waiting.ChainSyncing, "execution client %s is not ready: %s", c.URL, problem)
@@ -108,28 +108,28 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if p.chain.Head.BaseFee == nil {
+	if it.chain.Head.BaseFee == nil {
 		return waiting.For(waiting.ChainUnreachable, "execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
 	}
-	p.chain.latest = uint64(latest)
-	p.chain.pending = uint64(pending)
-	p.chain.used = map[common.Address]uint64{account: p.chain.latest}
+	it.chain.latest = uint64(latest)
+	it.chain.pending = uint64(pending)
+	it.chain.nextNonces = map[common.Address]uint64{account: it.chain.latest}
 	for other, n := range used {
-		p.chain.used[other] = uint64(*n)
+		it.chain.nextNonces[other] = uint64(*n)
 	}
-	p.chain.balance = balance.ToInt()
-	p.chain.tip = tip.ToInt()
+	it.chain.balance = balance.ToInt()
+	it.chain.tip = tip.ToInt()
 	return nil
 }
 
-// requestsPerPass limits the requests for DepositEvents in one pass of the controller's loop. Without the limit, indexing a
+// requestsPerIteration limits the requests for DepositEvents in one iteration of the controller's loop. Without the limit, indexing a
 // long range of blocks would delay the work on the deposits in flight.
-const requestsPerPass = 50
+const requestsPerIteration = 50
 
-// readEvents brings the local deposit index up to the chain head that was read at the start of this pass. It makes at most
-// requestsPerPass requests, so catching up can take several passes.
-func (p *pass) readEvents(ctx context.Context) (err error) {
-	p.indexed, err = p.index.ReadTo(ctx, p.client, p.chain.Status, p.history, requestsPerPass)
+// readEvents brings the local deposit index up to the chain head that was read at the start of this iteration. It makes at most
+// requestsPerIteration requests, so catching up can take several iterations.
+func (it *depositIteration) readEvents(ctx context.Context) (err error) {
+	it.indexed, err = it.index.ReadTo(ctx, it.client, it.chain.Status, it.history, requestsPerIteration)
 	return err
 }
 
@@ -138,26 +138,26 @@ const finalInterval = 32
 
 // recordFinal records a final block in the state before anything is signed. Later leaders and each node's deposit index
 // compare their chain with this block. That way they detect a different chain even if it has the same genesis block.
-func (p *pass) recordFinal(ctx context.Context) error {
-	view := p.session.View()
-	final := p.chain.Final
-	if !p.chain.HasFinal || p.account(view) == nil || !hasWork(view) {
+func (it *depositIteration) recordFinal(ctx context.Context) error {
+	view := it.session.View()
+	final := it.chain.Final
+	if !it.chain.HasFinal || it.account(view) == nil || !hasWork(view) {
 		return nil
 	}
-	genesis := p.chain.Genesis.Hash
+	genesis := it.chain.Genesis.Hash
 	old := view.Meta().GetFinalBlock()
-	if old.GetChainId() == p.cfg.Network.ChainID && bytes.Equal(old.GetGenesisHash(), genesis[:]) && final < old.GetNumber()+finalInterval {
+	if old.GetChainId() == it.cfg.Network.ChainID && bytes.Equal(old.GetGenesisHash(), genesis[:]) && final < old.GetNumber()+finalInterval {
 		return nil
 	}
 	var now *chain.Block
-	if err := p.client.All(ctx, chain.GetBlock(final, &now)); err != nil {
+	if err := it.client.All(ctx, chain.GetBlock(final, &now)); err != nil {
 		return err
 	}
 	if now == nil {
-		return p.client.MissingBlock(final)
+		return it.client.MissingBlock(final)
 	}
-	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SeeFinal{Block: &fsmpb.FinalBlock{
-		ChainId: p.cfg.Network.ChainID, GenesisHash: genesis[:], Number: final, Hash: now.Hash[:],
+	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SeeFinal{Block: &fsmpb.FinalBlock{
+		ChainId: it.cfg.Network.ChainID, GenesisHash: genesis[:], Number: final, Hash: now.Hash[:],
 	}}))
 	if errors.Is(err, fsm.Refused(fsm.ForeignChain)) {
 		return waiting.For(waiting.ForeignGenesis, "record final block %d: %v", final, err)

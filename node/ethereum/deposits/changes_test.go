@@ -170,9 +170,9 @@ func TestTopUpSharesNoncesWithDepositsAndSurvivesAReorg(t *testing.T) {
 		d := s.controller()
 		leader := s.Begin()
 		start := s.Head().Hash()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.EqualValues(t, 3, s.Count())
 		s.reorg(start, 2)
 		require.EqualValues(t, 1, s.Count())
@@ -187,7 +187,7 @@ func TestChangeWhoseNonceIsTakenIsNeverRepeated(t *testing.T) {
 	s, key := stakedScene(t, chaintest.NewChain(t), 1)
 	s.planChange("x", topUpOf(key, 5))
 	s.Front.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_sendRawTransaction" })
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	s.steal()
 	s.Front.Refusing(nil)
 	s.completeChange("x", fsmpb.StakeChange_STATE_UNKNOWN)
@@ -273,7 +273,7 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	for range 8 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
 	}
 	require.Equal(t, []bool{false, false, false, false, true}, passed)
@@ -295,10 +295,10 @@ func TestRequestsAreSignedAsFastAsBlocksIncludeThem(t *testing.T) {
 		s.planChange(strconv.Itoa(i), &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key})
 	}
 	for range 2 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Len(t, changesIn(s.Machine.View(), fsmpb.StakeChange_STATE_PLANNED), 2)
 	}
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Empty(t, changesIn(s.Machine.View(), fsmpb.StakeChange_STATE_PLANNED))
 }

@@ -21,49 +21,49 @@ import (
 // reverts or another transaction uses its nonce. Each loss can cost gas.
 const maxLosses = 3
 
-// chooseKeys returns the keys whose deposits should be signed in this pass. It takes the oldest planned deposits first, as
+// chooseKeys returns the keys whose deposits should be signed in this iteration. It takes the oldest planned deposits first, as
 // many as the limits allow. It returns no keys while a check of the account, the chain or the settings fails.
-func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
-	if w := cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.checkSettings(view), p.checkSeedUse()); w != nil {
+func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
+	if w := cmp.Or(it.checkHealth(), it.checkNonces(), it.stoppedReason(view), it.checkSettings(view), it.checkSeedUse()); w != nil {
 		return nil, w
 	}
-	if p.accountInDoubt(view) {
+	if it.isNonceUnsafe(view) {
 		return nil, nil
 	}
-	if !p.searched(view, p.chain.Genesis) {
+	if !it.isSeedSearched(view, it.chain.Genesis) {
 		// The search for existing deposits of the seed's keys must finish first. searchSeed has already reported this wait.
 		return nil, nil
 	}
-	if w := p.checkForks(view); w != nil && hasAny(view.ToSign()) {
+	if w := it.checkForks(view); w != nil && hasAny(view.ToSign()) {
 		return nil, w
 	}
-	slots := p.freeSlots(view)
-	left, limitReached := p.dailyLimit(view)
+	slots := it.freeSlots(view)
+	left, limitReached := it.depositsLeftToday(view)
 	var keys []*fsmpb.Key
 	for d := range view.ToSign() {
 		if len(keys) >= slots {
 			break
 		}
 		k := view.Key(d.GetPubkey())
-		counts := p.inDeposits(p.amountOf(k))
-		if w := cmp.Or(p.checkTerms(view, k, counts), p.checkCredentials(ctx, view, k)); w != nil {
-			p.addReason(w)
+		counts := it.toDepositCount(it.amountOf(k))
+		if w := cmp.Or(it.checkPoolSettings(view, k, counts), it.checkCredentials(ctx, view, k)); w != nil {
+			it.addReason(w)
 			continue
 		}
 		if counts > left {
-			p.addReason(limitReached)
+			it.addReason(limitReached)
 			break
 		}
-		if !p.indexed {
+		if !it.indexed {
 			return nil, waiting.For(waiting.IndexingEvents, "indexing deposits: block %d of %d",
-				p.index.Status().NextBlock, uint64(p.chain.Head.Number))
+				it.index.Status().NextBlock, uint64(it.chain.Head.Number))
 		}
-		w, err := p.checkKey(ctx, d)
+		w, err := it.checkKey(ctx, d)
 		if err != nil {
 			return nil, err
 		}
 		if w != nil {
-			p.addReason(w)
+			it.addReason(w)
 			continue
 		}
 		keys = append(keys, k)
@@ -72,37 +72,37 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 	return keys, nil
 }
 
-// checkTerms holds back a deposit if the key's pool has set a withdrawal address or an amount that this leader's command-line
+// checkPoolSettings holds back a deposit if the key's pool has set a withdrawal address or an amount that this leader's command-line
 // flags forbid. It returns the reason, or nil. The flags override the pool's settings, so that an admin's API credential
 // alone is not enough to redirect the funding account's ETH. A disputed address is held back too.
-func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
+func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
 	case t == nil:
 	case view.DisputesOwner(k, t.GetCredentials()):
 		return waiting.For(waiting.OwnerNotAllowed, "a restore disputes the withdrawal address of pool %s: "+
 			"see keysteward restore status, and apply the pool", view.PoolOf(k))
-	case !p.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
+	case !it.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
 		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
 			"add it to the servers' --allowed-withdrawal-addresses", view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
-	case p.cfg.MaxPerDay > 0 && counts > p.cfg.MaxPerDay:
+	case it.cfg.MaxPerDay > 0 && counts > it.cfg.MaxPerDay:
 		return waiting.For(waiting.DailyLimit, "a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
-			view.PoolOf(k), counts, p.cfg.MaxPerDay)
+			view.PoolOf(k), counts, it.cfg.MaxPerDay)
 	}
 	return nil
 }
 
-// accountInDoubt reports whether it is unsafe to use the funding account's next nonce. That is the case if a restore has
-// left the nonce uncertain, or if an earlier step of this pass has found a transaction that it cannot account for.
-func (p *pass) accountInDoubt(view *fsm.View) bool {
-	return p.account(view).GetUnsettled() || slices.ContainsFunc(p.reasons, func(w *waiting.Reason) bool {
+// isNonceUnsafe reports whether it is unsafe to use the funding account's next nonce. That is the case if a restore has
+// left the nonce uncertain, or if an earlier step of this iteration has found a transaction that it cannot account for.
+func (it *depositIteration) isNonceUnsafe(view *fsm.View) bool {
+	return it.account(view).GetUnsettled() || slices.ContainsFunc(it.reasons, func(w *waiting.Reason) bool {
 		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing)
 	})
 }
 
 // freeSlots returns how many more deposits can be in flight, which means signed and not yet included.
-func (p *pass) freeSlots(view *fsm.View) int {
-	slots := p.cfg.InFlight
+func (it *depositIteration) freeSlots(view *fsm.View) int {
+	slots := it.cfg.InFlight
 	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
 		for range view.DepositsIn(state) {
 			slots--
@@ -113,17 +113,17 @@ func (p *pass) freeSlots(view *fsm.View) int {
 
 // checkKey returns a reason to wait if the key must not get a deposit: its deposit was lost too often, or the chain already
 // has one for it.
-func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason, error) {
+func (it *depositIteration) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason, error) {
 	if n := timesLost(d); n >= maxLosses {
 		return waiting.For(waiting.ContractReverts, "the deposit for 0x%x was lost %d times, last reason: %s",
 			d.GetPubkey(), n, d.GetLosses()[len(d.GetLosses())-1].GetReason()), nil
 	}
-	events, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
+	events, err := it.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
 		return nil, err
 	}
 	for _, at := range events {
-		reorged, err := p.isReorged(ctx, at.Place)
+		reorged, err := it.isReorged(ctx, at.Place)
 		if err != nil {
 			return nil, err
 		}
@@ -133,22 +133,22 @@ func (p *pass) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason,
 				d.GetPubkey(), at.TxHash, at.BlockNumber), nil
 		}
 	}
-	return p.checkBeaconState(ctx, d.GetPubkey())
+	return it.checkBeaconState(ctx, d.GetPubkey())
 }
 
 // checkBeaconState returns a reason to wait if the beacon state has a stake for the key.
-func (p *pass) checkBeaconState(ctx context.Context, pubkey []byte) (*waiting.Reason, error) {
-	switch exists, err := p.inBeaconState(ctx, pubkey); {
+func (it *depositIteration) checkBeaconState(ctx context.Context, pubkey []byte) (*waiting.Reason, error) {
+	switch exists, err := it.inBeaconState(ctx, pubkey); {
 	case err != nil:
 		return nil, err
 	case exists:
 		return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", pubkey), nil
 	}
-	if exists, err := p.index.HasUnlistedValidator(ctx, validator.PublicKey(pubkey)); err != nil || !exists {
+	if exists, err := it.index.HasUnlistedValidator(ctx, validator.PublicKey(pubkey)); err != nil || !exists {
 		return nil, err
 	}
 	return waiting.For(waiting.ForeignDeposit, "0x%x has a validator, but no DepositEvent, and was not active at genesis: "+
-		"if execution client %s has synced, run keysteward keys retire for this key, and another replaces it", pubkey, p.client.URL), nil
+		"if execution client %s has synced, run keysteward keys retire for this key, and another replaces it", pubkey, it.client.URL), nil
 }
 
 // timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its replacements share one
@@ -164,41 +164,41 @@ func timesLost(d *fsmpb.Deposit) int {
 }
 
 // isReorged reports whether a different, final block has replaced the block of an event.
-func (p *pass) isReorged(ctx context.Context, at depositindex.Place) (bool, error) {
-	if !p.chain.IsFinal(at.BlockNumber) {
+func (it *depositIteration) isReorged(ctx context.Context, at depositindex.Place) (bool, error) {
+	if !it.chain.IsFinal(at.BlockNumber) {
 		return false, nil
 	}
 	var now *chain.Block
-	if err := p.client.AllButPruned(ctx, chain.GetBlock(at.BlockNumber, &now)); err != nil {
+	if err := it.client.AllButPruned(ctx, chain.GetBlock(at.BlockNumber, &now)); err != nil {
 		return false, fmt.Errorf("block %d: %w", at.BlockNumber, err)
 	}
 	return now != nil && now.Hash != at.BlockHash, nil
 }
 
 // simulate estimates the gas of the deposits and drops those that would fail.
-func (p *pass) simulate(ctx context.Context, payments []payment) ([]payment, error) {
+func (it *depositIteration) simulate(ctx context.Context, payments []payment) ([]payment, error) {
 	estimates := make([]quantity, len(payments))
 	calls := make([]rpc.BatchElem, len(payments))
 	for i, pay := range payments {
-		calls[i] = estimate(p.cfg, pay, &estimates[i])
+		calls[i] = estimateGasCall(it.cfg, pay, &estimates[i])
 	}
-	if err := p.client.Batch(ctx, calls); err != nil {
+	if err := it.client.Batch(ctx, calls); err != nil {
 		return nil, err
 	}
-	var good []payment
+	var payable []payment
 	for i, pay := range payments {
 		switch err := calls[i].Error; {
-		case err != nil && p.cfg.Network.Warning != "":
-			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s",
-				pay.data.PublicKey, err, p.cfg.Network.Warning))
+		case err != nil && it.cfg.Network.Warning != "":
+			it.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s",
+				pay.data.PublicKey, err, it.cfg.Network.Warning))
 		case err != nil:
-			p.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v", pay.data.PublicKey, err))
+			it.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v", pay.data.PublicKey, err))
 		case uint64(estimates[i]) > maxEstimate:
-			p.addReason(waiting.For(waiting.ContractReverts, "the deposit for %s needs %d gas, expected at most %d",
+			it.addReason(waiting.For(waiting.ContractReverts, "the deposit for %s needs %d gas, expected at most %d",
 				pay.data.PublicKey, uint64(estimates[i]), uint64(maxEstimate)))
 		default:
-			good = append(good, pay)
+			payable = append(payable, pay)
 		}
 	}
-	return good, nil
+	return payable, nil
 }

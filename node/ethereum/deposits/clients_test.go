@@ -45,7 +45,7 @@ func newPair(t *testing.T, first, second *chaintest.Chain, number int, changes .
 
 func host(f *chaintest.Front) string { return strings.TrimPrefix(f.URL, "http://") }
 
-// reading are methods whose results a pass uses.
+// reading are methods whose results an iteration uses.
 var reading = []string{"eth_getTransactionCount", "eth_getTransactionReceipt", "eth_getLogs", "eth_getBalance", "eth_estimateGas"}
 
 func believes(methods []string) bool {
@@ -61,7 +61,7 @@ func TestFailover(t *testing.T) {
 	leader := s.Begin()
 	toA := s.a.Asked()
 	toB := s.b.Asked()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.True(t, believes(toA()))
 	require.False(t, believes(toB()), "one pass believes one client: %v", toB())
 	require.Contains(t, toB(), "eth_sendRawTransaction", "transactions go to all")
@@ -89,7 +89,7 @@ func TestFailover(t *testing.T) {
 
 	s.a.Hook(noForward, nil)
 	s.b.Hook(noForward, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ChainUnreachable), s.Status())
 	require.Contains(t, s.Detail(), host(s.a))
 	require.Contains(t, s.Detail(), host(s.b))
@@ -187,7 +187,7 @@ func TestUnusableClientIsSkipped(t *testing.T) {
 			d := s.controller()
 			leader := s.Begin()
 			for range 40 { // the range of logs is halved before the client is skipped
-				require.NoError(t, d.pass(t.Context(), leader))
+				require.NoError(t, d.iterate(t.Context(), leader))
 				if s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT] == 1 {
 					break
 				}
@@ -220,7 +220,7 @@ func TestDepositsWaitWhileTheOnlyClientSyncs(t *testing.T) {
 	s.Ask("x", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ChainSyncing), s.Status())
 	require.Contains(t, s.Detail(), "it is syncing")
 	s.Front.Changing(nil)
@@ -251,7 +251,7 @@ func TestClientsDisagree(t *testing.T) {
 			s.Ask("x", 1)
 			d := s.controller()
 			leader := s.Begin()
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			requireDisagree := func() {
 				t.Helper()
 				require.Equal(t, string(waiting.ClientsDisagree), s.Status(), s.Detail())
@@ -264,7 +264,7 @@ func TestClientsDisagree(t *testing.T) {
 			requireDisagree()
 
 			s.b.Hook(noForward, nil)
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			requireDisagree() // the last response of an unreachable client counts
 			if test.second != c {
 				return
@@ -272,7 +272,7 @@ func TestClientsDisagree(t *testing.T) {
 			s.b.Hook(nil, nil)
 			s.b.Changing(nil)
 			s.clock = s.clock.Add(10 * time.Minute) // the cached code hash expires
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], s.Detail())
 		})
 	}
@@ -288,13 +288,13 @@ func TestClientsDisagreeOnFinalBlocks(t *testing.T) {
 	s.Ask("x", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], s.Detail())
 	second.Pay(chaintest.AccountKey(chaintest.Stranger), common.Address{1}, big.NewInt(7), nil)
 	for range 3 {
 		first.Backend.Commit()
 		second.Backend.Commit()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Equal(t, string(waiting.ClientsDisagree), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "disagree on finalized block 1")
@@ -315,7 +315,7 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 	s.Ask("x", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.mine()
 	s.a.Changing(func(call chaintest.Call, was json.RawMessage) json.RawMessage {
 		switch call.Method {
@@ -330,12 +330,12 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 	})
 	for range 3 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Empty(t, s.only().GetLosses(), "lost although the clients disagree")
 	require.Nil(t, s.Machine.View().Account(chaintest.SimulatedChainID, s.address().Bytes()).GetStop())
 	s.clock = s.clock.Add(detailInterval)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ClientsDisagree), s.Status(), s.Detail())
 
 	s.a.Changing(nil)

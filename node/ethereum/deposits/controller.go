@@ -37,24 +37,24 @@ type SeedSource interface {
 }
 
 // Controller derives keys and makes deposits. The package comment lists the states of a deposit and the invariants. Between
-// passes, the controller keeps only what a new leader can rebuild, such as connections and caches.
+// iterations, the controller keeps only what a new leader can rebuild, such as connections and caches.
 type Controller struct {
-	cfg            Config
-	seeds          SeedSource
-	log            *slog.Logger
-	metrics        *metrics
-	clients        *chain.Clients
-	client         *chain.Client // client serves the current pass.
-	checked        bool          // checked is set once client is known to have the deposit contract.
-	index          *depositindex.Index
-	historyChecker chain.HistoryChecker
-	reported       time.Time    // reported is when the deposit status was last proposed to the Raft log.
-	failures       int          // failures counts consecutive failed passes.
-	named          []indexRange // named has the ranges of key indexes that searchNamed still has to search.
-	head           headWatch
-	thirdParty     thirdPartySearch
-	genesis        genesisSearch
-	// caughtUp is set if the last pass ran all its steps, with a complete index and a chain that advances.
+	cfg              Config
+	seeds            SeedSource
+	log              *slog.Logger
+	metrics          *metrics
+	clients          *chain.Clients
+	client           *chain.Client // client serves the current iteration.
+	contractChecked  bool          // contractChecked is set once client is known to have the deposit contract.
+	index            *depositindex.Index
+	historyChecker   chain.HistoryChecker
+	statusReportedAt time.Time    // statusReportedAt is when the deposit status was last proposed to the Raft log.
+	failures         int          // failures counts consecutive failed iterations.
+	startRanges      []indexRange // startRanges has the ranges of key indexes that searchStartIndexes still has to search.
+	head             headWatch
+	thirdParty       thirdPartySearch
+	genesis          genesisSearch
+	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain that advances.
 	caughtUp  bool
 	idleRetry sleep.Backoff
 	// importsChecked is the number of the newest final block when checkImports last looked up the deposits of imported keys.
@@ -86,7 +86,7 @@ func New(cfg Config, seeds SeedSource) (*Controller, error) {
 		cfg: cfg, seeds: seeds, log: cfg.Logger, metrics: m, index: depositindex.New(cfg.Config),
 		includedLogged: make(map[validator.PublicKey]bool),
 	}
-	c.named = namedRanges(cfg.StartIndexes)
+	c.startRanges = startIndexRanges(cfg.StartIndexes)
 	if cfg.Configured() {
 		if err := cfg.Metrics.Register(c.index); err != nil {
 			return nil, fmt.Errorf("register deposit index metrics: %w", err)
@@ -109,8 +109,8 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()
-		err := c.pass(ctx, s)
-		c.metrics.recordPass(err, c.cfg.Now().Sub(started))
+		err := c.iterate(ctx, s)
+		c.metrics.recordIteration(err, c.cfg.Now().Sub(started))
 		c.failures++
 		if err == nil {
 			c.failures = 0
@@ -126,9 +126,9 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// waitForWork pauses between two passes, normally for the poll interval. After a successful pass, it returns early if the
+// waitForWork pauses between two iterations, normally for the poll interval. After a successful iteration, it returns early if the
 // state has changed since view was taken and there is work to do. It always waits at least a tenth of the interval, so that
-// requests that arrive together are handled in one pass.
+// requests that arrive together are handled in one iteration.
 func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View, failed error) {
 	const minPart = 10 // The minimum wait is a tenth of the poll interval.
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Poll)
@@ -157,29 +157,30 @@ func hasWorkOnChain(view *fsm.View) bool {
 	return hasTransactions || hasImports
 }
 
-// pass has the data of one iteration of the control loop.
-type pass struct {
+// depositIteration is one iteration of the control loop. Its methods are the steps of the loop, and
+// its fields are what they have read and found. What outlasts an iteration is in [Controller].
+type depositIteration struct {
 	*Controller
 
 	session  Session
 	view     *fsm.View // view is the state as it was before the chain was read.
 	chain    chainView
 	history  chain.History
-	indexed  bool                 // indexed is set if the index includes the head that this pass has read.
+	indexed  bool                 // indexed is set if the index includes the head that this iteration has read.
 	reasons  []*waiting.Reason    // reasons say why deposits wait. The most important one is first.
-	skipSend map[common.Hash]bool // skipSend has the hashes of the transactions that need not be sent in this pass.
+	skipSend map[common.Hash]bool // skipSend has the hashes of the transactions that need not be sent in this iteration.
 	blocks   map[common.Hash]chain.Logs
 	// forkWait is why deposits with BLS credentials wait. It is valid once forksRead is set.
 	forkWait  *waiting.Reason
 	forksRead bool
 }
 
-// pass runs one iteration of the control loop, step by step, until a step returns an error. A *waiting.Reason is an expected
-// obstacle, and appears in the deposit status at once. Any other error appears there only after failuresToReport passes have
+// iterate runs one iteration of the control loop, step by step, until a step returns an error. A *waiting.Reason is an expected
+// obstacle, and appears in the deposit status at once. Any other error appears there only after failuresToReport iterations have
 // failed in a row.
-func (c *Controller) pass(ctx context.Context, s Session) error {
-	p := &pass{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
-	if w := p.disabled(p.view); w != nil {
+func (c *Controller) iterate(ctx context.Context, s Session) error {
+	p := &depositIteration{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
+	if w := p.disabledReason(p.view); w != nil {
 		p.addReason(w)
 	}
 	steps := []func(context.Context) error{p.expireChanges, p.generate}
@@ -195,7 +196,7 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("deposit pass interrupted: %w", ctx.Err())
 			}
-			// A cluster with only imported keys never gets a seed. That must not hide why the pass has ended.
+			// A cluster with only imported keys never gets a seed. That must not hide why the iteration has ended.
 			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool { return r.Code == waiting.SeedMissing })
 			p.addReason(w)
 			break
@@ -211,7 +212,7 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	if c.client != nil {
 		c.clients.SwitchClient(p.reasons...)
 	}
-	return p.report(ctx)
+	return p.reportStatus(ctx)
 }
 
 // steps returns the steps of the control loop that need an execution client.
@@ -220,42 +221,42 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 // actions, so an unexpected transaction on the chain may be the cluster's own. Therefore no deposit is planned, declared lost
 // or attributed to a third party. Deposits that are already signed are still sent, because the funding account's next nonce can
 // be determined only after they are final. They are replaced only once an operator has asked for the confirmation.
-func (p *pass) steps() []func(context.Context) error {
-	if p.view.RestoreOpen() {
+func (it *depositIteration) steps() []func(context.Context) error {
+	if it.view.RestoreOpen() {
 		return []func(context.Context) error{
-			p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.readEvents,
-			p.searchSeed, p.watchOffers, p.recordFinal, p.reportUnconfirmed,
+			it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount, it.recoverNonces, it.readEvents,
+			it.searchSeed, it.watchOffers, it.recordFinal, it.reportUnconfirmed,
 		}
 	}
 	return []func(context.Context) error{
-		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
-		p.stopAtUnknownFork, p.signChanges, p.recordVerdicts,
-		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.watchOffers, p.recordFinal, p.sign,
-		p.send, p.noteCaughtUp,
+		it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount, it.recoverNonces, it.handleForeignNonces,
+		it.stopAtUnknownFork, it.signChanges, it.recordVerdicts,
+		it.readEvents, it.searchSeed, it.searchStartIndexes, it.retireForeign, it.findThirdParty, it.checkImports, it.watchOffers, it.recordFinal, it.sign,
+		it.send, it.noteCaughtUp,
 	}
 }
 
-// failuresToReport is how many passes must fail in a row before the deposit status shows the error. One or two failures are
+// failuresToReport is how many iterations must fail in a row before the deposit status shows the error. One or two failures are
 // normal when a leadership session ends or proposals conflict.
 const failuresToReport = 3
 
-// reportFailure handles an unexpected error that ends a pass. It records the error in the deposit status once failuresToReport
+// reportFailure handles an unexpected error that ends an iteration. It records the error in the deposit status once failuresToReport
 // passes have failed in a row.
-func (p *pass) reportFailure(ctx context.Context, err error) error {
-	if ctx.Err() != nil || p.failures < failuresToReport-1 {
+func (it *depositIteration) reportFailure(ctx context.Context, err error) error {
+	if ctx.Err() != nil || it.failures < failuresToReport-1 {
 		return err
 	}
-	p.reasons = append([]*waiting.Reason{waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)}, p.reasons...)
-	return errors.Join(err, p.report(ctx))
+	it.reasons = append([]*waiting.Reason{waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)}, it.reasons...)
+	return errors.Join(err, it.reportStatus(ctx))
 }
 
-// addReason records a reason why deposits wait. The pass continues.
-func (p *pass) addReason(w *waiting.Reason) { p.reasons = append(p.reasons, w) }
+// addReason records a reason why deposits wait. The iteration continues.
+func (it *depositIteration) addReason(w *waiting.Reason) { it.reasons = append(it.reasons, w) }
 
 // addIfReason calls addReason and returns nil if err is a *waiting.Reason. It returns any other error unchanged.
-func (p *pass) addIfReason(err error) error {
+func (it *depositIteration) addIfReason(err error) error {
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
-		p.addReason(w)
+		it.addReason(w)
 		return nil
 	}
 	return err

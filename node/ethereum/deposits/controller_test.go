@@ -27,7 +27,7 @@ func TestOneDepositPerKey(t *testing.T) {
 		d := s.controller()
 		leader := s.Begin()
 
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Equal(t, map[fsmpb.DepositState]int{
 			fsmpb.DepositState_DEPOSIT_STATE_SENT: 16, fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 4,
 		}, s.States(), "status %s", s.Detail())
@@ -68,13 +68,13 @@ func TestManyInFlight(t *testing.T) {
 	require.Equal(t, uint64(keys), s.Count())
 }
 
-// Without a chain, one pass generates keys with several commands.
+// Without a chain, one iteration generates keys with several commands.
 func TestGenerateManyKeys(t *testing.T) {
 	t.Parallel()
 	s := &scene{Cluster: statetest.NewCluster(t), t: t}
 	const keys = 2*generateChunk + 1
 	s.Ask("a", keys)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: keys}, s.States())
 	require.Equal(t, uint64(keys), s.Machine.View().Meta().GetNextIndex())
 	for i, pubkey := range s.Machine.View().Request("default", "a").GetReserved() {
@@ -116,7 +116,7 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// A status whose text changes in every pass is not proposed in every pass.
+// A status whose text changes in every iteration is not proposed in every iteration.
 func TestStatusUpdatesAreLimited(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
@@ -124,14 +124,14 @@ func TestStatusUpdatesAreLimited(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	before := s.Detail()
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(1), nil)
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, before, s.Detail())
 	now = now.Add(detailInterval)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.NotEqual(t, before, s.Detail())
 	require.Contains(t, s.Detail(), "has 1 ETH")
 }

@@ -74,13 +74,13 @@ func (x *trap) after(f *chaintest.Front, in *fsmtest.Session) {
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 }
 
-// run makes passes, with a block after each, until ctx ends or nothing changes. It gives up after
-// ten failed passes, because a deposed leader fails forever.
+// run runs iterations, with a block after each, until ctx ends or nothing changes. It gives up after
+// ten failed iterations, because a deposed leader fails forever.
 func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Session) {
 	failures := 0
 	for range 100 {
 		before := s.Machine.View().Meta().GetAppliedIndex()
-		err := d.pass(ctx, in)
+		err := d.iterate(ctx, in)
 		if err != nil {
 			failures++
 		}
@@ -117,7 +117,7 @@ func testFaults(t *testing.T, stride int) {
 
 const (
 	crashKeys   = 2
-	crashFlight = 1 // so that there are several passes
+	crashFlight = 1 // so that there are several iterations
 )
 
 // faultyRun injects a fault at one step, and then completes the deposits.
@@ -141,10 +141,10 @@ func (s *scene) trouble() {
 	s.t.Helper()
 	leader := s.Begin()
 	d := s.controller()
-	require.NoError(s.t, d.pass(s.t.Context(), leader))
+	require.NoError(s.t, d.iterate(s.t.Context(), leader))
 	s.steal()
 	s.steal()
-	require.NoError(s.t, d.pass(s.t.Context(), leader))
+	require.NoError(s.t, d.iterate(s.t.Context(), leader))
 	require.Equal(s.t, string(waiting.Stopped), s.Status())
 	s.Resume()
 	input, wei := s.depositOf(0)
@@ -284,14 +284,14 @@ func TestTwoLeadersAtOnce(t *testing.T) {
 	s.Ask("a", 8)
 	old := s.Begin()
 	former := s.controller()
-	require.NoError(t, former.pass(t.Context(), old))
+	require.NoError(t, former.iterate(t.Context(), old))
 	current := s.Begin()
 	controller := s.controller()
 	for range 8 {
-		require.NoError(t, controller.pass(t.Context(), current))
-		_ = former.pass(t.Context(), old) // its proposals are rejected
+		require.NoError(t, controller.iterate(t.Context(), current))
+		_ = former.iterate(t.Context(), old) // its proposals are rejected
 		s.mine()
-		_ = former.pass(t.Context(), old)
+		_ = former.iterate(t.Context(), old)
 	}
 	s.runUntilStable(controller, current)
 	s.requirePaid(8)

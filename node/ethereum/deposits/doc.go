@@ -1,7 +1,7 @@
 // Package deposits is the leader's deposit controller. It derives validator keys and makes exactly one deposit for each key.
 //
-// [Controller.Run] is a level-triggered loop. One iteration is called a pass. A pass reads the replicated state and the
-// chain, acts, and proposes what it has observed. No later pass depends on the memory of an earlier one. So the leader can
+// [Controller.Run] is a level-triggered loop. Each iteration reads the replicated state and the
+// chain, acts, and proposes what it has observed. No later iteration depends on the memory of an earlier one. So the leader can
 // crash at any instruction, or be paused and continue much later. In this package, a transaction is "logged" when its signed
 // bytes are committed to the Raft log, and the "index" is the local copy of all DepositEvents (package depositindex).
 //
@@ -48,7 +48,7 @@
 //     the account's next nonce.
 //  3. Only bytes that were read from the applied state are sent. So a leader that was paused can send only transactions
 //     that every later leader tracks too.
-//  4. A deposit is signed only if the index includes the head that the pass has read, and neither the index nor the beacon
+//  4. A deposit is signed only if the index includes the head that the iteration has read, and neither the index nor the beacon
 //     state has a deposit for the key. An event is ignored only after a final block has replaced its block. A genesis
 //     validator has no event, so a failed lookup in the beacon state holds the deposit back.
 //  5. A deposit gets another nonce only after a final block proves that it is lost. Either an attempt reverted in that
@@ -58,7 +58,7 @@
 //
 // # Order of reads
 //
-// The invariants depend on the order in which a pass reads:
+// The invariants depend on the order in which an iteration reads:
 //
 //   - The state is read before the chain. Only this session signs, so a nonce that the chain has used and the state has not
 //     allocated belongs to another program.
@@ -66,7 +66,7 @@
 //     there is no receipt, the cause is not a transaction that was included between two requests.
 //   - Before a deposit counts as lost to another transaction, the index is updated up to the head.
 //   - After a restore, the nonces of the funding accounts are recovered first. The search for deposits of the seed runs in a
-//     later pass. In the opposite order, the search would miss deposits that are included between the two steps.
+//     later iteration. In the opposite order, the search would miss deposits that are included between the two steps.
 //
 // DESIGN.md in the parent folder explains the design decisions.
 package deposits

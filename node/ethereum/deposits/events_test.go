@@ -51,7 +51,7 @@ func TestNoDepositsWhileEventsAreMissing(t *testing.T) {
 			d := s.controller()
 			leader := s.Begin()
 			for range 3 {
-				require.NoError(t, d.pass(t.Context(), leader))
+				require.NoError(t, d.iterate(t.Context(), leader))
 				require.Equal(t, string(waiting.EventsIncomplete), s.Status(), s.Detail())
 			}
 			require.Contains(t, s.Detail(), test.says)
@@ -61,7 +61,7 @@ func TestNoDepositsWhileEventsAreMissing(t *testing.T) {
 			f.Changing(nil)                 // the client has all events
 			now = now.Add(10 * time.Minute) // until all blocks are read again
 			for range 3 {
-				require.NoError(t, d.pass(t.Context(), leader))
+				require.NoError(t, d.iterate(t.Context(), leader))
 			}
 			require.Empty(t, s.Status(), s.Detail())
 		})
@@ -86,7 +86,7 @@ func TestClientWithoutLogs(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.EventsIncomplete), s.Status())
 	require.Contains(t, s.Detail(), "use a client that keeps all logs")
 	s.Front.Refusing(nil)
@@ -152,7 +152,7 @@ func TestStartBlock(t *testing.T) {
 				return (test.refuse == "head" && asksAt(call, head)) || (test.refuse != head && asksAt(call, test.refuse))
 			})
 			s.Ask("a", 1)
-			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(test.code), s.Status(), s.Detail())
 			require.Contains(t, s.Detail(), test.says)
 			require.Equal(t, test.code != "", s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED] == 1, "planned and not signed")
@@ -166,7 +166,7 @@ func TestStartBlockAfterAnOpenDeposit(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1)
 	s.Ask("a", 1)
 	leader := s.Begin()
-	require.NoError(t, s.controller().pass(t.Context(), leader))
+	require.NoError(t, s.controller().iterate(t.Context(), leader))
 	for range 3 {
 		s.mine()
 	}
@@ -179,7 +179,7 @@ func TestStartBlockAfterAnOpenDeposit(t *testing.T) {
 	s.cfg.StartBlock = 3
 	d := s.controller()
 	for range 3 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Contains(t, s.Detail(), "--deposit-start-block 3 is too late")
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState())

@@ -49,10 +49,10 @@ func reachObserving(found []*fsmpb.Observation) {
 	if !failpoint.Enabled {
 		return
 	}
-	if anyOf(found, fsmpb.Observation_KIND_MINED) {
+	if hasObservation(found, fsmpb.Observation_KIND_MINED) {
 		failpoint.Reach(PointSeenMined)
 	}
-	if anyOf(found, fsmpb.Observation_KIND_FINAL) {
+	if hasObservation(found, fsmpb.Observation_KIND_FINAL) {
 		failpoint.Reach(PointFinal)
 	}
 }
@@ -60,12 +60,12 @@ func reachObserving(found []*fsmpb.Observation) {
 // reachObserved triggers [PointLoggedMined] if a deposit was seen included in a block. Call it after the state machine has
 // applied the observations.
 func reachObserved(found []*fsmpb.Observation) {
-	if failpoint.Enabled && anyOf(found, fsmpb.Observation_KIND_MINED) {
+	if failpoint.Enabled && hasObservation(found, fsmpb.Observation_KIND_MINED) {
 		failpoint.Reach(PointLoggedMined)
 	}
 }
 
-func anyOf(found []*fsmpb.Observation, kind fsmpb.Observation_Kind) bool {
+func hasObservation(found []*fsmpb.Observation, kind fsmpb.Observation_Kind) bool {
 	for _, o := range found {
 		if o.GetKind() == kind {
 			return true

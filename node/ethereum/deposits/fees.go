@@ -57,42 +57,42 @@ func feesOf(w chainView, maxWei uint64) fees {
 	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
 }
 
-// affordable returns as many keys from the start of the list as the funding account can pay for. The cost of transactions
+// affordableKeys returns as many keys from the start of the list as the funding account can pay for. The cost of transactions
 // that are signed but not yet included is set aside first.
-func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
-	reserved, err := p.reserved(p.session.View())
+func (it *depositIteration) affordableKeys(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
+	reserved, err := it.reservedWei(it.session.View())
 	if err != nil {
 		return nil, err
 	}
 	n := 0
 	need := new(big.Int).Set(reserved)
 	for _, k := range keys {
-		if need.Add(need, p.maxCost(k, f)).Cmp(p.chain.balance) <= 0 {
+		if need.Add(need, it.maxCost(k, f)).Cmp(it.chain.balance) <= 0 {
 			n++
 		}
 	}
 	if n < len(keys) {
-		missing := need.Sub(need, p.chain.balance)
-		p.addReason(waiting.For(waiting.InsufficientFunds,
+		missing := need.Sub(need, it.chain.balance)
+		it.addReason(waiting.For(waiting.InsufficientFunds,
 			"funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
-			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
+			it.cfg.Funding.Address(), format.ETH(it.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
 	}
 	return keys[:n], nil
 }
 
-// reserved returns the maximum cost, in wei, of the transactions that are not yet included.
-func (p *pass) reserved(view *fsm.View) (*big.Int, error) {
+// reservedWei returns the maximum cost, in wei, of the transactions that are not yet included.
+func (it *depositIteration) reservedWei(view *fsm.View) (*big.Int, error) {
 	sum := new(big.Int)
 	for _, d := range openTransactions(view) {
 		attempts := d.GetAttempts()
-		if !p.ours(d) || attempts[0].GetNonce() < p.chain.latest {
+		if !it.isOwnTransaction(d) || attempts[0].GetNonce() < it.chain.latest {
 			continue
 		}
 		highest := new(big.Int)
 		for _, a := range attempts {
 			var tx types.Transaction
 			if err := tx.UnmarshalBinary(a.GetRaw()); err != nil {
-				return nil, fmt.Errorf("decode the logged transaction of %s: %w", describe(d), err)
+				return nil, fmt.Errorf("decode the logged transaction of %s: %w", describeTransaction(d), err)
 			}
 			if cost := tx.Cost(); cost.Cmp(highest) > 0 {
 				highest = cost
@@ -103,7 +103,7 @@ func (p *pass) reserved(view *fsm.View) (*big.Int, error) {
 	return sum, nil
 }
 
-func estimate(cfg Config, pay payment, result *quantity) rpc.BatchElem {
+func estimateGasCall(cfg Config, pay payment, result *quantity) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_estimateGas", Result: result, Args: []any{map[string]any{
 		"from": cfg.Funding.Address(), "to": pay.to,
 		"value": (*hexutil.Big)(pay.wei), "input": hexutil.Bytes(pay.input),

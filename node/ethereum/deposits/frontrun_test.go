@@ -21,7 +21,7 @@ func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
 	s.Ask("a", 1)
 	s.mine()
 	s.Front.Refusing(func(c chaintest.Call) bool { return c.Method == "eth_sendRawTransaction" })
-	_ = s.controller().pass(t.Context(), s.Begin())
+	_ = s.controller().iterate(t.Context(), s.Begin())
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState())
 	before(s)
 	s.Front.Refusing(nil)
@@ -52,7 +52,7 @@ func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 		for i := 0; !crashing.failed; i++ {
 			require.Less(t, i, 20, "no key was retired")
 			s.mine()
-			_ = d.pass(t.Context(), crashing)
+			_ = d.iterate(t.Context(), crashing)
 		}
 		require.Nil(t, s.Machine.View().Allocation("default", "a"))
 
@@ -93,7 +93,7 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 			d := s.controller()
 			leader := s.Begin()
 			key := s.pubkey(0)
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			s.mine()
 			c.after(s)
 			s.runUntilStable(d, leader)
@@ -111,7 +111,7 @@ func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
 	leader := s.Begin()
 	key := s.pubkey(0)
 	for range 2 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
 	}
 	s.Propose(fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{

@@ -17,52 +17,52 @@ import (
 const gasInterval = 10 * time.Minute
 
 // maxCost returns the maximum cost of a key's deposit in wei: the amount plus the gas limit at the fee cap.
-func (p *pass) maxCost(k *fsmpb.Key, f fees) *big.Int {
+func (it *depositIteration) maxCost(k *fsmpb.Key, f fees) *big.Int {
 	wei := new(big.Int).Mul(f.capWei, big.NewInt(gasLimit))
-	return wei.Add(wei, chain.GweiToWei(p.amountOf(k)))
+	return wei.Add(wei, chain.GweiToWei(it.amountOf(k)))
 }
 
 // amountOf returns the amount of a key's deposit in gwei.
-func (p *pass) amountOf(k *fsmpb.Key) uint64 {
-	return cmp.Or(p.session.View().TermsOf(k).GetAmountGwei(), p.cfg.AmountGwei)
+func (it *depositIteration) amountOf(k *fsmpb.Key) uint64 {
+	return cmp.Or(it.session.View().TermsOf(k).GetAmountGwei(), it.cfg.AmountGwei)
 }
 
-// countFunds returns the balance and the expected costs, or nil if this pass did not read the
+// countFunds returns the balance and the expected costs, or nil if this iteration did not read the
 // chain.
-func (p *pass) countFunds() (*fsmpb.Funds, error) {
-	cfg := p.cfg
+func (it *depositIteration) countFunds() (*fsmpb.Funds, error) {
+	cfg := it.cfg
 	funds := &fsmpb.Funds{MaxPerDay: uint32(cfg.MaxPerDay), DepositsOff: cfg.Off} //nolint:gosec // checked against MaxPerDay's bounds
 	if !cfg.Pays() {
 		return funds, nil
 	}
-	if p.chain.balance == nil {
+	if it.chain.balance == nil {
 		return nil, nil
 	}
-	view := p.session.View() // The current view includes what this pass has signed.
-	reserved, err := p.reserved(view)
+	view := it.session.View() // The current view includes what this iteration has signed.
+	reserved, err := it.reservedWei(view)
 	if err != nil {
 		return nil, err
 	}
 	waiting := 0
 	cost := new(big.Int)
-	fees := feesOf(p.chain, cfg.MaxFeeWei)
+	fees := feesOf(it.chain, cfg.MaxFeeWei)
 	for d := range view.ToSign() {
 		waiting++
-		cost.Add(cost, p.maxCost(view.Key(d.GetPubkey()), fees))
+		cost.Add(cost, it.maxCost(view.Key(d.GetPubkey()), fees))
 	}
 	missing := new(big.Int).Add(cost, reserved)
-	missing = maxBig(missing.Sub(missing, p.chain.balance), new(big.Int))
+	missing = maxBig(missing.Sub(missing, it.chain.balance), new(big.Int))
 	address := cfg.Funding.Address()
 	funds.ChainId = cfg.Network.ChainID
 	funds.Account = address[:]
-	funds.Block = uint64(p.chain.Head.Number)
-	funds.BalanceWei = p.chain.balance.String()
-	funds.GasPriceWei = p.chain.gasPrice().String()
+	funds.Block = uint64(it.chain.Head.Number)
+	funds.BalanceWei = it.chain.balance.String()
+	funds.GasPriceWei = it.chain.gasPrice().String()
 	funds.InFlightWei = reserved.String()
 	funds.MissingWei = missing.String()
 	funds.WaitingWei = cost.String()
 	funds.Waiting = uint64(waiting)
-	p.metrics.setFunds(address.Hex(), p.chain.balance, p.chain.gasPrice(), reserved, cost, missing)
+	it.metrics.setFunds(address.Hex(), it.chain.balance, it.chain.gasPrice(), reserved, cost, missing)
 	return funds, nil
 }
 

@@ -29,7 +29,7 @@ func TestFundsAreExact(t *testing.T) {
 	s.Ask("a", 5)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	f := s.Machine.View().DepositStatus().GetFunds()
 	require.Equal(t, chaintest.Ether(70).String(), f.GetBalanceWei())
 	require.Equal(t, s.address().Bytes(), f.GetAccount())
@@ -37,7 +37,7 @@ func TestFundsAreExact(t *testing.T) {
 	require.Equal(t, s.Head().Number.Uint64(), f.GetBlock())
 	require.GreaterOrEqual(t, wei(t, f.GetGasPriceWei()).Cmp(s.Head().BaseFee), 0)
 
-	// This pass signed two: they are in flight now.
+	// This iteration signed two: they are in flight now.
 	require.Equal(t, uint64(3), f.GetWaiting())
 	inFlight := wei(t, f.GetInFlightWei())
 	waiting := wei(t, f.GetWaitingWei())
@@ -49,8 +49,8 @@ func TestFundsAreExact(t *testing.T) {
 	require.Zero(t, new(big.Int).Mod(gas, big.NewInt(gasLimit)).Sign(), "all of the gas at the cap")
 	require.Positive(t, gas.Sign())
 	require.Equal(t, new(big.Int).Sub(new(big.Int).Add(inFlight, waiting), chaintest.Ether(70)), missing)
-	require.InEpsilon(t, rounded(missing), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "missing")), 1e-9)
-	require.InEpsilon(t, rounded(waiting), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "waiting")), 1e-9)
+	require.InEpsilon(t, weiToFloat(missing), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "missing")), 1e-9)
+	require.InEpsilon(t, weiToFloat(waiting), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "waiting")), 1e-9)
 	require.Positive(t, testutil.ToFloat64(d.metrics.gas.WithLabelValues()))
 }
 
@@ -61,12 +61,12 @@ func TestFundsUpdatesAreLimited(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Now = func() time.Time { return now } })
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	logged := func() bool {
 		t.Helper()
 		before := s.Machine.View().Meta().GetAppliedIndex()
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		return s.Machine.View().Meta().GetAppliedIndex() > before
 	}
 	for range 5 {
@@ -114,7 +114,7 @@ func TestFundsChanged(t *testing.T) {
 func TestMaxCost(t *testing.T) {
 	t.Parallel()
 	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{AmountGwei: 2_048_000_000_000}}
-	p := &pass{Controller: s.controller(), session: s.Begin()}
+	p := &depositIteration{Controller: s.controller(), session: s.Begin()}
 	got := p.maxCost(&fsmpb.Key{}, fees{capWei: big.NewInt(3 * params.GWei)})
 	require.Equal(t, new(big.Int).Add(chaintest.Ether(2048), big.NewInt(3*params.GWei*gasLimit)), got)
 }

@@ -16,24 +16,24 @@ import (
 const (
 	// generateChunk is the number of keys per command.
 	generateChunk = 256
-	// generatePass limits how many keys the deposit controller derives in one iteration of its loop. Deriving more would delay
+	// generatePerIteration limits how many keys the deposit controller derives in one iteration of its loop. Deriving more would delay
 	// the deposits, which the same loop handles.
-	generatePass = 1024
+	generatePerIteration = 1024
 )
 
 // missingKeys returns how many keys to generate for requests and as spare keys.
 func missingKeys(view *fsm.View) int { return view.Shortfall() + view.SpareShortfall() }
 
 // setSpareKeys records in the replicated state how many spare keys this leader is configured to keep.
-func (p *pass) setSpareKeys(ctx context.Context) error {
-	want := uint32(p.cfg.SpareKeys) //nolint:gosec // checked against fsm.MaxSpareKeys
-	if p.cfg.Off || !p.cfg.Configured() {
+func (it *depositIteration) setSpareKeys(ctx context.Context) error {
+	want := uint32(it.cfg.SpareKeys) //nolint:gosec // checked against fsm.MaxSpareKeys
+	if it.cfg.Off || !it.cfg.Configured() {
 		want = 0
 	}
-	if p.session.View().DepositStatus().GetSpareKeys() == want {
+	if it.session.View().DepositStatus().GetSpareKeys() == want {
 		return nil
 	}
-	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: want}))
+	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: want}))
 	if err != nil {
 		return fmt.Errorf("set the number of spare keys to %d: %w", want, err)
 	}
@@ -42,24 +42,24 @@ func (p *pass) setSpareKeys(ctx context.Context) error {
 
 // generate derives the keys that are missing for requests and as spare keys. Each GenerateKeys command contains the index of
 // its first key, so the state machine can reject a command that is based on an outdated state.
-func (p *pass) generate(ctx context.Context) error {
-	if p.view.Secret(fsm.SecretSeed) == nil {
-		p.addReason(seedMissing())
+func (it *depositIteration) generate(ctx context.Context) error {
+	if it.view.Secret(fsm.SecretSeed) == nil {
+		it.addReason(seedMissing())
 		return nil
 	}
-	if err := p.setSpareKeys(ctx); err != nil || missingKeys(p.session.View()) == 0 || p.cfg.Off || p.session.View().RestoreOpen() {
+	if err := it.setSpareKeys(ctx); err != nil || missingKeys(it.session.View()) == 0 || it.cfg.Off || it.session.View().RestoreOpen() {
 		return err
 	}
-	if p.cfg.Configured() && !p.searched(p.session.View(), nil) {
+	if it.cfg.Configured() && !it.isSeedSearched(it.session.View(), nil) {
 		return nil // Wait until searchSeed has found the seed's existing deposits. It then calls generate.
 	}
-	seed, err := p.seed(ctx)
+	seed, err := it.seed(ctx)
 	if err != nil {
-		return p.addIfReason(err)
+		return it.addIfReason(err)
 	}
 	defer seed.Zero()
-	for made := 0; made < generatePass; {
-		view := p.session.View()
+	for generated := 0; generated < generatePerIteration; {
+		view := it.session.View()
 		n := min(missingKeys(view), generateChunk)
 		if n == 0 {
 			return nil
@@ -69,17 +69,17 @@ func (p *pass) generate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys})); err != nil {
+		if _, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys})); err != nil {
 			return fmt.Errorf("add %d keys from index %d: %w", n, first, err)
 		}
-		made += n
+		generated += n
 	}
 	return nil
 }
 
 // seed decrypts the seed. The caller clears it.
-func (p *pass) seed(ctx context.Context) (*validator.Seed, error) {
-	seed, err := p.seeds.Seed(ctx)
+func (it *depositIteration) seed(ctx context.Context) (*validator.Seed, error) {
+	seed, err := it.seeds.Seed(ctx)
 	switch {
 	case errors.Is(err, keys.ErrNoSeed):
 		return nil, seedMissing()

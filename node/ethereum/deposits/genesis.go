@@ -21,28 +21,28 @@ type genesisSearch struct {
 
 // watchGenesis finds the stakes that are in the genesis state. A chain can have no blocks until those keys sign. So this step
 // needs only a beacon node, and also runs if there is no execution client or the other steps have to wait.
-func (p *pass) watchGenesis(ctx context.Context) error {
-	if !p.index.SeesGenesis() || p.index.Anchor() > 0 {
+func (it *depositIteration) watchGenesis(ctx context.Context) error {
+	if !it.index.SeesGenesis() || it.index.Anchor() > 0 {
 		return nil
 	}
-	if err := p.observeGenesisOffers(ctx, awaitedKeys(p.session.View())); err != nil {
+	if err := it.observeGenesisOffers(ctx, awaitedKeys(it.session.View())); err != nil {
 		return err
 	}
-	if err := p.observeGenesisImports(ctx); err != nil {
+	if err := it.observeGenesisImports(ctx); err != nil {
 		return err
 	}
-	return p.searchGenesis(ctx)
+	return it.searchGenesis(ctx)
 }
 
 // observeGenesisOffers records the stakes of those offered keys that are in the genesis state. Their block is 0, so they are
 // older than any search, and the keys go into quarantine.
-func (p *pass) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
-	found, err := p.atGenesis(ctx, list, p.stakeInState)
+func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
+	found, err := it.genesisValidators(ctx, list, it.stakeInState)
 	if err != nil {
 		return err
 	}
 	for chunk := range slices.Chunk(found, importChunk) {
-		if err := p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
+		if err := it.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
 			return err
 		}
 	}
@@ -50,8 +50,8 @@ func (p *pass) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey)
 }
 
 // observeGenesisImports ends the wait for a deposit of those imported keys that are in the genesis state.
-func (p *pass) observeGenesisImports(ctx context.Context) error {
-	view := p.session.View()
+func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
+	view := it.session.View()
 	var list []*fsmpb.FoundKey
 	for _, check := range []fsmpb.DepositCheck{
 		fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED,
@@ -60,7 +60,7 @@ func (p *pass) observeGenesisImports(ctx context.Context) error {
 			list = append(list, &fsmpb.FoundKey{Pubkey: k.GetPubkey()})
 		}
 	}
-	found, err := p.atGenesis(ctx, list, stakeOf)
+	found, err := it.genesisValidators(ctx, list, stakeOf)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (p *pass) observeGenesisImports(ctx context.Context) error {
 		for _, f := range chunk {
 			c.Deposited = append(c.Deposited, f.GetPubkey())
 		}
-		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
+		if _, err := it.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 			return fmt.Errorf("record %d imported keys as genesis validators: %w", len(chunk), err)
 		}
 	}
@@ -78,39 +78,39 @@ func (p *pass) observeGenesisImports(ctx context.Context) error {
 
 // searchGenesis adopts the seed's genesis validators while searchSeed cannot run. It does not replace that search, which also
 // reads the events, and for which deposits still wait.
-func (p *pass) searchGenesis(ctx context.Context) error {
-	view := p.session.View()
-	if restore := view.Meta().GetRestore().GetId(); restore != p.genesis.restore {
-		p.genesis = genesisSearch{restore: restore}
+func (it *depositIteration) searchGenesis(ctx context.Context) error {
+	view := it.session.View()
+	if restore := view.Meta().GetRestore().GetId(); restore != it.genesis.restore {
+		it.genesis = genesisSearch{restore: restore}
 	}
-	isUseful := !p.genesis.done && !p.indexed && !p.searched(view, nil)
+	isUseful := !it.genesis.done && !it.indexed && !it.isSeedSearched(view, nil)
 	isPossible := view.Secret(fsm.SecretSeed) != nil && !view.RestoreOpen() && canAdoptMore(view)
 	if !isUseful || !isPossible {
 		return nil
 	}
-	seed, err := p.seed(ctx)
+	seed, err := it.seed(ctx)
 	if err != nil {
 		return err
 	}
 	defer seed.Zero()
-	for n := 0; n < searchPass/searchChunk && !p.genesis.done; n++ {
-		if err := p.searchGenesisNext(ctx, seed); err != nil {
+	for n := 0; n < searchPerIteration/searchChunk && !it.genesis.done; n++ {
+		if err := it.searchGenesisNext(ctx, seed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *pass) searchGenesisNext(ctx context.Context, seed *validator.Seed) error {
-	s := &p.genesis
-	plan := slices.Concat(searchPlan(nil, nil, s.found, true), namedRanges(p.cfg.StartIndexes))
+func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validator.Seed) error {
+	s := &it.genesis
+	plan := slices.Concat(searchPlan(nil, nil, s.found, true), startIndexRanges(it.cfg.StartIndexes))
 	indexes := nextIndexes(plan, s.next, searchChunk)
 	if len(indexes) == 0 {
 		s.done = true
-		p.log.Info("searched for genesis validators", "indexes", s.next)
+		it.log.Info("searched for genesis validators", "indexes", s.next)
 		return nil
 	}
-	pubkeys, err := p.cfg.searchedKeys(ctx, seed, indexes)
+	pubkeys, err := it.cfg.searchedKeys(ctx, seed, indexes)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (p *pass) searchGenesisNext(ctx context.Context, seed *validator.Seed) erro
 	for i, index := range indexes {
 		list[i] = &fsmpb.FoundKey{Pubkey: pubkeys[i], Index: index}
 	}
-	found, err := p.atGenesis(ctx, list, stakeOf)
+	found, err := it.genesisValidators(ctx, list, stakeOf)
 	if err != nil {
 		return err
 	}
@@ -127,9 +127,9 @@ func (p *pass) searchGenesisNext(ctx context.Context, seed *validator.Seed) erro
 		return nil
 	}
 	// Do not skip ahead after finding a key: the next call must first search the indexes that the plan has left out after it.
-	next := endOfRun(indexes, found[0].GetIndex())
+	next := firstMissingIndex(indexes, found[0].GetIndex())
 	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool { return f.GetIndex() >= next })
-	if err := p.adoptMore(ctx, withoutAdopted(p.session.View(), found)); err != nil {
+	if err := it.adoptMore(ctx, withoutAdopted(it.session.View(), found)); err != nil {
 		return err
 	}
 	s.found = found[len(found)-1].GetIndex() + 1
@@ -137,8 +137,8 @@ func (p *pass) searchGenesisNext(ctx context.Context, seed *validator.Seed) erro
 	return nil
 }
 
-// endOfRun returns the first index after from that the sorted indexes lack.
-func endOfRun(indexes []uint64, from uint64) uint64 {
+// firstMissingIndex returns the first index after from that the sorted indexes lack.
+func firstMissingIndex(indexes []uint64, from uint64) uint64 {
 	for _, index := range indexes {
 		if index == from {
 			from++
@@ -152,12 +152,12 @@ func withoutAdopted(view *fsm.View, found []*fsmpb.FoundKey) []*fsmpb.FoundKey {
 	return slices.DeleteFunc(slices.Clone(found), func(f *fsmpb.FoundKey) bool { return view.Key(f.GetPubkey()).GetAdopted() != nil })
 }
 
-// atGenesis returns those keys of the list that are genesis validators, in the same order and with their stakes.
-func (p *pass) atGenesis(
+// genesisValidators returns those keys of the list that are genesis validators, in the same order and with their stakes.
+func (it *depositIteration) genesisValidators(
 	ctx context.Context, list []*fsmpb.FoundKey, toStake func(depositindex.Event) *fsmpb.Stake,
 ) (found []*fsmpb.FoundKey, err error) {
 	keys := keysOfFound(list)
-	stakes, err := p.index.AtGenesis(ctx, keys...)
+	stakes, err := it.index.AtGenesis(ctx, keys...)
 	if err != nil {
 		return nil, err
 	}

@@ -64,7 +64,7 @@ func (y *youngNetwork) inGenesis(indexes ...uint64) [][]byte {
 func (y *youngNetwork) passes(d *Controller, leader Session) {
 	y.t.Helper()
 	for range 3 {
-		require.NoError(y.t, d.pass(y.t.Context(), leader))
+		require.NoError(y.t, d.iterate(y.t.Context(), leader))
 	}
 	require.NoError(y.t, y.View().Check())
 }
@@ -234,7 +234,7 @@ func TestUnknownOfferedGenesisValidatorIsFound(t *testing.T) {
 	y := newYoungNetwork(newScene(t, chaintest.NewChain(t), 1, watchOnly))
 	y.putPool("genesis", &fsmpb.PoolSettings{External: true})
 	keys := y.inGenesis(y.skipOfferSearch(wideGap))
-	require.NoError(t, y.controller().pass(t.Context(), y.Begin()))
+	require.NoError(t, y.controller().iterate(t.Context(), y.Begin()))
 	require.True(t, fsm.IsQuarantinedSinceImport(y.View().Key(keys[0])), y.Detail())
 }
 

@@ -21,33 +21,33 @@ type headWatch struct {
 // watchHead computes the age of the head block. On a public network it uses the block's timestamp. A custom network may
 // create blocks only on demand and with arbitrary timestamps. There, the age is how long unfinished transactions have been
 // waiting for a new block.
-func (p *pass) watchHead() {
-	now := p.cfg.Now()
-	head := p.chain.Head
+func (it *depositIteration) watchHead() {
+	now := it.cfg.Now()
+	head := it.chain.Head
 	switch {
-	case isPublic(p.cfg.Network):
-		p.head = headWatch{head.Hash, time.Unix(int64(head.Time), 0)} //nolint:gosec // seconds fit
-	case head.Hash != p.head.hash || len(openTransactions(p.view)) == 0:
-		p.head = headWatch{head.Hash, now}
+	case isPublic(it.cfg.Network):
+		it.head = headWatch{head.Hash, time.Unix(int64(head.Time), 0)} //nolint:gosec // seconds fit
+	case head.Hash != it.head.hash || len(openTransactions(it.view)) == 0:
+		it.head = headWatch{head.Hash, now}
 	}
-	p.chain.headAge = max(0, now.Sub(p.head.since))
-	p.metrics.headAge.WithLabelValues().Set(p.chain.headAge.Seconds())
+	it.chain.headAge = max(0, now.Sub(it.head.since))
+	it.metrics.headAge.WithLabelValues().Set(it.chain.headAge.Seconds())
 }
 
 // checkHealth returns why no new deposit may be signed, or nil. It checks for a stalled chain, and for a funding account that
 // has delegated its code (EIP-7702). Transactions that are already signed are still sent in both cases.
-func (p *pass) checkHealth() *waiting.Reason {
-	if p.chain.headAge >= stalledAfter {
+func (it *depositIteration) checkHealth() *waiting.Reason {
+	if it.chain.headAge >= stalledAfter {
 		// A stalled execution client may not have seen recent deposits, so a key could be paid for twice.
 		return waiting.For(waiting.ChainStalled,
 			"execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
-			p.client.URL, uint64(p.chain.Head.Number), p.chain.headAge.Round(time.Second))
+			it.client.URL, uint64(it.chain.Head.Number), it.chain.headAge.Round(time.Second))
 	}
-	if to, delegated := types.ParseDelegation(p.chain.code); delegated {
+	if to, delegated := types.ParseDelegation(it.chain.code); delegated {
 		return waiting.For(waiting.AccountDelegated, "funding account %s has delegated its code to %s (EIP-7702): that code can spend its ETH "+
 			"and use its nonces, and clients accept only one pending transaction: set an account that only Keysteward uses, "+
 			"or remove the delegation",
-			p.cfg.Funding.Address(), to)
+			it.cfg.Funding.Address(), to)
 	}
 	return nil
 }

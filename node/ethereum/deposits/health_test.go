@@ -23,7 +23,7 @@ func TestDepositsWaitWhileTheHeadDoesNotMove(t *testing.T) {
 	s.runUntilStable(d, leader)
 	now = now.Add(time.Hour)
 	s.Ask("a", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Empty(t, s.Status(), "an idle development chain makes no blocks")
 
 	now = now.Add(stalledAfter)
@@ -41,7 +41,7 @@ func TestOldHeadOfAPublicNetworkIsStalledAtOnce(t *testing.T) {
 	d.cfg.Network.Name = "mainnet"
 	d.cfg.Now = func() time.Time { return time.Unix(1000, 0) }
 	d.client = &chain.Client{}
-	p := &pass{Controller: d}
+	p := &depositIteration{Controller: d}
 	p.chain.Head = &chain.Block{Time: 800}
 	p.watchHead()
 	require.Equal(t, waiting.ChainStalled, p.checkHealth().Code)

@@ -26,11 +26,11 @@ func (s *scene) reset(blocks int) {
 func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 	t.Parallel()
 	stages := map[string]func(s *scene, d *Controller, in *fsmtest.Session){
-		"sent": func(s *scene, d *Controller, in *fsmtest.Session) { require.NoError(s.t, d.pass(s.t.Context(), in)) },
+		"sent": func(s *scene, d *Controller, in *fsmtest.Session) { require.NoError(s.t, d.iterate(s.t.Context(), in)) },
 		"mined": func(s *scene, d *Controller, in *fsmtest.Session) {
-			require.NoError(s.t, d.pass(s.t.Context(), in))
+			require.NoError(s.t, d.iterate(s.t.Context(), in))
 			s.mine()
-			require.NoError(s.t, d.pass(s.t.Context(), in))
+			require.NoError(s.t, d.iterate(s.t.Context(), in))
 		},
 		"final": func(s *scene, d *Controller, in *fsmtest.Session) { s.confirm(d, in) },
 	}
@@ -66,7 +66,7 @@ func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 					}, nil)
 					s.Ask("b", 1)
 					for range 3 {
-						require.NoError(t, d.pass(t.Context(), leader))
+						require.NoError(t, d.iterate(t.Context(), leader))
 						require.Equal(t, string(waiting.ChainReset), s.Status(), s.Detail())
 					}
 					require.Contains(t, s.Detail(), "the chain was reset")
@@ -90,7 +90,7 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 	}
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Nil(t, s.Machine.View().Meta().GetFinalBlock(), "nothing is to be signed")
 	s.Ask("a", 1)
 	signed := false
@@ -101,7 +101,7 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 		}
 		return true
 	}
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.True(t, signed)
 	s.confirm(d, leader)
 	require.Equal(t, uint64(3), s.Machine.View().Meta().GetFinalBlock().GetNumber())

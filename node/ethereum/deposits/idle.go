@@ -15,18 +15,18 @@ import (
 // A cluster that makes deposits never slows down. It would miss blocks that a reorg removes, and a third-party deposit in such
 // a block can be included again: see checkKey.
 const (
-	idlePassInterval  = 3 * time.Minute
-	idleIndexInterval = 15 * time.Minute
+	idleIterationInterval = 3 * time.Minute
+	idleIndexInterval     = 15 * time.Minute
 	// maxIdleRetry limits the backoff while an idle cluster cannot read the chain.
 	maxIdleRetry = time.Minute
 )
 
-// waitWhileIdle extends the pause after a pass, for as long as the cluster is idle. The pass began with the state before.
+// waitWhileIdle extends the pause after an iteration, for as long as the cluster is idle. The iteration began with the state before.
 func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.View) {
 	if !c.cfg.Off || !c.cfg.Configured() || !c.isIdle(before) {
 		return
 	}
-	pause := idlePassInterval
+	pause := idleIterationInterval
 	if c.caughtUp && c.failures == 0 {
 		c.idleRetry.Reset()
 	} else {
@@ -45,13 +45,13 @@ func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.V
 	}
 }
 
-// noteCaughtUp is the last step of a pass.
-func (p *pass) noteCaughtUp(context.Context) error {
-	p.caughtUp = p.indexed && p.chain.headAge < stalledAfter
+// noteCaughtUp is the last step of an iteration.
+func (it *depositIteration) noteCaughtUp(context.Context) error {
+	it.caughtUp = it.indexed && it.chain.headAge < stalledAfter
 	return nil
 }
 
-// isIdle reports whether nothing waits for the next pass.
+// isIdle reports whether nothing waits for the next iteration.
 func (c *Controller) isIdle(view *fsm.View) bool {
 	if hasWorkOnChain(view) || view.RestoreOpen() || c.isSearching(view) {
 		return false
@@ -60,12 +60,12 @@ func (c *Controller) isIdle(view *fsm.View) bool {
 	return isPublic(c.cfg.Network) || !awaitsFinalBlock(view)
 }
 
-// isSearching reports whether one of the searches that take several passes is unfinished.
+// isSearching reports whether one of the searches that take several iterations is unfinished.
 func (c *Controller) isSearching(view *fsm.View) bool {
 	if view.Secret(fsm.SecretSeed) == nil {
 		return false
 	}
-	return !c.searched(view, nil) || len(c.named) > 0 || !c.thirdParty.swept || needsOfferSearch(view)
+	return !c.isSeedSearched(view, nil) || len(c.startRanges) > 0 || !c.thirdParty.scannedAll || needsOfferSearch(view)
 }
 
 // awaitsFinalBlock reports whether a key waits for another party's deposit, or a stake change for its result.

@@ -91,7 +91,7 @@ func TestIdleClusterStillReacts(t *testing.T) {
 
 		s.wait(time.Minute)
 		s.Front.Hook(func([]string) bool { return false }, nil)
-		s.wait(idlePassInterval)
+		s.wait(idleIterationInterval)
 		require.EqualValues(t, waiting.ChainUnreachable, s.Status())
 		s.Front.Hook(nil, nil)
 		s.wait(maxIdleRetry)

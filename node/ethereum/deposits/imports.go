@@ -13,36 +13,36 @@ const importChunk = 256
 
 // checkImports looks up the deposits of imported keys. A new key is looked up at once. A key without a deposit is looked up
 // again when more blocks are final.
-func (p *pass) checkImports(ctx context.Context) error {
-	if !p.indexed {
+func (it *depositIteration) checkImports(ctx context.Context) error {
+	if !it.indexed {
 		return nil
 	}
-	view := p.session.View()
+	view := it.session.View()
 	keys := slices.Collect(view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING))
-	if p.chain.Final != p.importsChecked {
+	if it.chain.Final != it.importsChecked {
 		keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING))
-		if p.chain.Final >= p.waivedFrom {
+		if it.chain.Final >= it.waivedFrom {
 			// An operator has allowed these keys to be used although no deposit was found, so nothing waits for their lookups.
 			// Throttle the lookups to about importChunk keys per block.
 			keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED))
-			p.waivedFrom = p.chain.Final + uint64(len(keys))/importChunk
+			it.waivedFrom = it.chain.Final + uint64(len(keys))/importChunk
 		}
 	}
 	for chunk := range slices.Chunk(keys, importChunk) {
-		if err := p.lookUpImports(ctx, chunk); err != nil {
-			return p.addIfReason(err) // The pass continues, because new deposits do not depend on this lookup.
+		if err := it.lookUpImports(ctx, chunk); err != nil {
+			return it.addIfReason(err) // The iteration continues, because new deposits do not depend on this lookup.
 		}
 	}
-	p.importsChecked = p.chain.Final
+	it.importsChecked = it.chain.Final
 	return nil
 }
 
-func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
+func (it *depositIteration) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	pubkeys := make([][]byte, len(keys))
 	for i, k := range keys {
 		pubkeys[i] = k.GetPubkey()
 	}
-	stakes, _, err := p.stakes(ctx, pubkeys)
+	stakes, _, err := it.finalStakes(ctx, pubkeys)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	if len(c.GetDeposited())+len(c.GetMissing()) == 0 {
 		return nil
 	}
-	if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
+	if _, err := it.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 		return fmt.Errorf("record the deposits of %d imported keys: %w", len(keys), err)
 	}
 	return nil

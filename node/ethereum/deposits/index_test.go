@@ -63,12 +63,12 @@ func TestNothingIsSignedWhileTheIndexFails(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader)) // the file is open
+	require.NoError(t, d.iterate(t.Context(), leader)) // the file is open
 	s = newScene(t, s.Chain, 2, func(cfg *Config) { cfg.IndexFile = filepath.Join(t.TempDir(), "no", "file") })
 	s.Ask("a", 1)
 	d = s.controller()
 	leader = s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.IndexFailed), s.Status(), s.Detail())
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_PLANNED, s.only().GetState())
 	require.Zero(t, s.Nonce(s.address()))

@@ -52,7 +52,7 @@ func TestDailyLimit(t *testing.T) {
 	s.runUntilStable(s.controller(), s.Begin())
 	require.Equal(t, 4, s.States()[planned], "a new leader resets the count")
 	s.cfg.MaxPerDay = 1
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Contains(t, s.Detail(), "2030-01-02 10:01 UTC", "the last of them must be a day old too")
 	s.cfg.MaxPerDay = 3
 
@@ -80,7 +80,7 @@ func TestReplacementsDoNotCountForTheDailyLimit(t *testing.T) {
 	}
 	s.Front.Refusing(s.cheap)
 	for range 3 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
 	}
 	require.Len(t, s.only().GetAttempts(), 2)
@@ -94,7 +94,7 @@ func TestDepositsOff(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.InFlight = 1 })
 	s.Ask("a", 2)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Equal(t, map[fsmpb.DepositState]int{sentOff: 1, planned: 1}, s.States())
 
 	s.cfg.Off = true
@@ -117,10 +117,10 @@ func TestDepositsOff(t *testing.T) {
 func TestDepositsOffWithoutAChain(t *testing.T) {
 	t.Parallel()
 	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{Off: true}}
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Empty(t, s.Status(), "no request waits")
 	s.Ask("a", 1)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Equal(t, string(waiting.DepositsOff), s.Status())
 	require.Empty(t, s.States())
 }

@@ -17,14 +17,14 @@ type pendingDeposit struct {
 	block uint64
 }
 
-// stakes returns the final deposit of each key, or nil for a key that has none. It also returns the first key whose deposit
+// finalStakes returns the final deposit of each key, or nil for a key that has none. It also returns the first key whose deposit
 // is not final yet. The index must be complete.
-func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
+func (it *depositIteration) finalStakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
 	keys := make([]validator.PublicKey, len(pubkeys))
 	for i, pubkey := range pubkeys {
 		keys[i] = validator.PublicKey(pubkey)
 	}
-	stakes, pending, err := p.indexedStakes(ctx, keys)
+	stakes, pending, err := it.indexedStakes(ctx, keys)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -34,7 +34,7 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 			withoutEvent = append(withoutEvent, key)
 		}
 	}
-	earlier, err := p.index.Earlier(ctx, p.client, withoutEvent...)
+	earlier, err := it.index.Earlier(ctx, it.client, withoutEvent...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,7 +55,7 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 
 // indexedStakes returns two values for each key: its first final event (or nil), and the block number of an event that is
 // not final yet (or 0).
-func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
+func (it *depositIteration) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
 	type candidate struct {
 		at    int
 		event depositindex.Event
@@ -66,12 +66,12 @@ func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (s
 	stakes = make([]*fsmpb.Stake, len(keys))
 	pending = make([]uint64, len(keys))
 	for i, key := range keys {
-		events, err := p.index.Seen(key)
+		events, err := it.index.Seen(key)
 		if err != nil {
 			return nil, nil, err
 		}
 		for _, event := range events {
-			if !p.chain.IsFinal(event.BlockNumber) {
+			if !it.chain.IsFinal(event.BlockNumber) {
 				pending[i] = event.BlockNumber
 				continue
 			}
@@ -80,12 +80,12 @@ func (p *pass) indexedStakes(ctx context.Context, keys []validator.PublicKey) (s
 			calls = append(calls, chain.GetBlock(event.BlockNumber, &c.now))
 		}
 	}
-	if err := p.client.AllButPruned(ctx, calls...); err != nil {
+	if err := it.client.AllButPruned(ctx, calls...); err != nil {
 		return nil, nil, err
 	}
 	for _, c := range candidates {
-		if c.now == nil && !p.chain.MayBePruned(c.event.BlockNumber) {
-			return nil, nil, p.client.MissingBlock(c.event.BlockNumber)
+		if c.now == nil && !it.chain.MayBePruned(c.event.BlockNumber) {
+			return nil, nil, it.client.MissingBlock(c.event.BlockNumber)
 		}
 		if (c.now == nil || c.now.Hash == c.event.BlockHash) && stakes[c.at] == nil {
 			stakes[c.at] = stakeOf(c.event)
@@ -100,7 +100,7 @@ func stakeOf(e depositindex.Event) *fsmpb.Stake {
 
 // inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only a genesis validator
 // counts.
-func (p *pass) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
-	earlier, err := p.index.Earlier(ctx, p.client, validator.PublicKey(pubkey))
+func (it *depositIteration) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
+	earlier, err := it.index.Earlier(ctx, it.client, validator.PublicKey(pubkey))
 	return len(earlier) > 0, err
 }

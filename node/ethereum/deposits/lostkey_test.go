@@ -19,7 +19,7 @@ func (s *scene) passes(d *Controller, in Session, until waiting.Code) {
 	s.t.Helper()
 	for range 20 {
 		s.mine()
-		require.NoError(s.t, d.pass(s.t.Context(), in))
+		require.NoError(s.t, d.iterate(s.t.Context(), in))
 		if s.Status() == string(until) {
 			return
 		}
@@ -38,7 +38,7 @@ func logged(t *testing.T, keys uint32) (*scene, *Controller, *fsmtest.Session) {
 		s.Backend.Commit() // so that there are final blocks
 	}
 	s.Front.Hook(noSending, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED])
 	return s, d, leader
 }
@@ -62,14 +62,14 @@ func TestNonceUsedForTheSameKey(t *testing.T) {
 			s.existing++
 			s.mine()
 			s.Front.Hook(nil, nil)
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			require.Equal(t, string(waiting.ForeignTransaction), s.Status(), s.Detail())
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED], "it is not final that it is lost")
 
 			s.passes(d, leader, waiting.Stopped)
 			d = s.controller()
 			leader = s.Begin()
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			key := s.pubkey(0)
 			require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, s.Machine.View().Key(key[:]).GetState())
 			s.Resume()
@@ -98,9 +98,9 @@ func TestNonceUsedAfterAReorg(t *testing.T) {
 		s.mine()
 	}
 	start := s.Head().Hash()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
 	s.reorg(start, 0)
@@ -134,7 +134,7 @@ func TestMissingReceiptDoesNotProveALoss(t *testing.T) {
 	for range 3 {
 		s.mine()
 	}
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.Front.Changing(hidingReceipts)
 	s.passes(d, leader, waiting.ReceiptsMissing)
 	require.Contains(t, s.Detail(), "has no receipt")
@@ -144,7 +144,7 @@ func TestMissingReceiptDoesNotProveALoss(t *testing.T) {
 	s.cfg.Funding = wallet{chaintest.AccountKey(2)}
 	s.cfg.InFlight = 2
 	other := s.controller()
-	require.NoError(t, other.pass(t.Context(), leader))
+	require.NoError(t, other.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ReceiptsMissing), s.Status())
 	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], "one of another account")
 	s.Front.Changing(nil)

@@ -20,7 +20,7 @@ type metrics struct {
 	thirdParty *prometheus.GaugeVec
 	headAge    *prometheus.GaugeVec
 	syncing    *prometheus.GaugeVec
-	passes     *prometheus.HistogramVec
+	iterations *prometheus.HistogramVec
 }
 
 func newMetrics(registry prometheus.Registerer) (*metrics, error) {
@@ -39,12 +39,12 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 		headAge: byLabel("execution_head_age_seconds",
 			"Age of the newest block; on a custom network, how long transactions have waited for a block."),
 		syncing: byLabel("execution_client_syncing", "1 if no execution client is usable and one is syncing."),
-		passes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		iterations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "deposit_pass_duration_seconds",
 			Help: "Duration of the deposit controller's passes.", Buckets: prometheus.ExponentialBuckets(0.002, 4, 8),
 		}, []string{"result"}),
 	}
-	for _, c := range []prometheus.Collector{m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty, m.passes} {
+	for _, c := range []prometheus.Collector{m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty, m.iterations} {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("register deposit metrics: %w", err)
 		}
@@ -66,23 +66,23 @@ func (m *metrics) setThirdParty(signed, topUps int) {
 	m.thirdParty.WithLabelValues("other").Set(float64(topUps))
 }
 
-func (m *metrics) recordPass(err error, took time.Duration) {
+func (m *metrics) recordIteration(err error, took time.Duration) {
 	result := "done"
 	if err != nil {
 		result = "cut-off"
 	}
-	m.passes.WithLabelValues(result).Observe(took.Seconds())
+	m.iterations.WithLabelValues(result).Observe(took.Seconds())
 }
 
 func (m *metrics) setFunds(account string, balance, gasPrice, inFlight, waiting, missing *big.Int) {
-	m.balance.WithLabelValues(account).Set(rounded(balance))
-	m.gas.WithLabelValues().Set(rounded(gasPrice))
+	m.balance.WithLabelValues(account).Set(weiToFloat(balance))
+	m.gas.WithLabelValues().Set(weiToFloat(gasPrice))
 	for of, wei := range map[string]*big.Int{"in-flight": inFlight, "waiting": waiting, "missing": missing} {
-		m.costs.WithLabelValues(account, of).Set(rounded(wei))
+		m.costs.WithLabelValues(account, of).Set(weiToFloat(wei))
 	}
 }
 
-func rounded(wei *big.Int) float64 {
+func weiToFloat(wei *big.Int) float64 {
 	f, _ := new(big.Float).SetInt(wei).Float64()
 	return f
 }

@@ -19,35 +19,35 @@ const offerGap = fsm.MaxOffer + 240
 
 // watchOffers tracks the deposits for offered keys, which an external party pays instead of the funding account. If this
 // step has to wait, the cluster's own deposits still continue.
-func (p *pass) watchOffers(ctx context.Context) error {
-	view := p.session.View()
-	if !p.indexed || !p.searched(view, p.chain.Genesis) {
+func (it *depositIteration) watchOffers(ctx context.Context) error {
+	view := it.session.View()
+	if !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) {
 		return nil
 	}
-	if err := p.checkOffered(ctx, view); err != nil {
-		return p.addIfReason(err)
+	if err := it.checkOffered(ctx, view); err != nil {
+		return it.addIfReason(err)
 	}
-	return p.addIfReason(p.searchOffered(ctx, p.session.View()))
+	return it.addIfReason(it.searchOffered(ctx, it.session.View()))
 }
 
 // checkOffered records the first valid deposit of each key that waits for an external payer. It repeats the lookup only when
 // the final block or the number of such keys has changed.
-func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
+func (it *depositIteration) checkOffered(ctx context.Context, view *fsm.View) error {
 	awaited := awaitedKeys(view)
-	now := [2]uint64{p.chain.Final, uint64(len(awaited))}
-	if now == p.offersChecked {
+	now := [2]uint64{it.chain.Final, uint64(len(awaited))}
+	if now == it.offersChecked {
 		return nil
 	}
 	for chunk := range slices.Chunk(awaited, importChunk) {
-		found, _, err := p.firstDeposits(ctx, chunk)
+		found, _, err := it.firstDeposits(ctx, chunk)
 		if err == nil && len(found) > 0 {
-			err = p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: found})
+			err = it.observeOffers(ctx, &fsmpb.ObserveOffers{Found: found})
 		}
 		if err != nil {
 			return err
 		}
 	}
-	p.offersChecked = now
+	it.offersChecked = now
 	return nil
 }
 
@@ -61,54 +61,54 @@ func awaitedKeys(view *fsm.View) (awaited []*fsmpb.FoundKey) {
 // searchOffered searches the chain for keys that were offered to an external payer but are missing from the state. Such keys
 // were offered after the backup that was restored, or by an earlier cluster with the same seed. The search derives thousands
 // of keys, so it begins only when a pool has an external payer.
-func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
+func (it *depositIteration) searchOffered(ctx context.Context, view *fsm.View) error {
 	if !needsOfferSearch(view) {
 		return nil
 	}
 	offers := view.Meta().GetOffers()
 	next := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex)
-	gap, err := p.offerSearchGap(view)
+	gap, err := it.offerSearchGap(view)
 	if err != nil {
 		return err
 	}
 	end := fsm.FirstOfferedIndex + offers.GetUsed() + gap
 	if gap == 0 || next >= end {
-		return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: next, SearchDone: true})
+		return it.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: next, SearchDone: true})
 	}
-	indexes := nextIndexes([]indexRange{{next, end}}, next, searchPass)
-	candidates, err := p.unknownKeys(ctx, view, indexes)
+	indexes := nextIndexes([]indexRange{{next, end}}, next, searchPerIteration)
+	candidates, err := it.unknownKeys(ctx, view, indexes)
 	if err != nil {
 		return err
 	}
-	found, notFinal, err := p.firstDeposits(ctx, candidates)
+	found, notFinal, err := it.firstDeposits(ctx, candidates)
 	if err != nil {
 		return err
 	}
 	to := cmp.Or(notFinal.GetIndex(), next+uint64(len(indexes)))
 	for chunk := range slices.Chunk(found, importChunk) {
-		if err := p.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
+		if err := it.observeOffers(ctx, &fsmpb.ObserveOffers{Found: chunk}); err != nil {
 			return err
 		}
 	}
-	if p.index.Anchor() == 0 {
-		if err := p.observeGenesisOffers(ctx, candidates); err != nil {
+	if it.index.Anchor() == 0 {
+		if err := it.observeGenesisOffers(ctx, candidates); err != nil {
 			return err
 		}
 	}
 	if to == next {
 		return nil
 	}
-	return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
+	return it.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
 }
 
 // offerSearchGap returns how many indexes to search after the last known offer. It is 0 if the chain has no unknown stake.
-func (p *pass) offerSearchGap(view *fsm.View) (uint64, error) {
-	switch unknown, err := p.hasUnknownDeposits(view); {
+func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
+	switch unknown, err := it.hasUnknownDeposits(view); {
 	case err != nil:
 		return 0, err
 	case unknown:
 		return offerGap, nil
-	case p.index.SeesGenesis():
+	case it.index.SeesGenesis():
 		return wideGap, nil // Only the genesis state can have such keys, and the first offer waits for this search.
 	}
 	return 0, nil
@@ -120,8 +120,8 @@ func needsOfferSearch(view *fsm.View) bool {
 }
 
 // unknownKeys derives the keys of these indexes, and returns those that the state lacks.
-func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64) (unknown []*fsmpb.FoundKey, err error) {
-	seed, err := p.seed(ctx)
+func (it *depositIteration) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64) (unknown []*fsmpb.FoundKey, err error) {
+	seed, err := it.seed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -137,23 +137,23 @@ func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64
 
 // firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit in a finalized block, each
 // with its first such deposit. Among the other keys, notFinal is the first that has a deposit waiting for finality, or nil.
-func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
+func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := keysOfFound(list)
-	earlier, err := p.index.EarlierValid(ctx, p.client, keys...)
+	earlier, err := it.index.EarlierValid(ctx, it.client, keys...)
 	if err != nil {
 		return nil, nil, err
 	}
 	for i, f := range list {
 		if e := earlier[keys[i]]; e != nil {
-			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: p.stakeInState(*e)})
+			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: it.stakeInState(*e)})
 			continue
 		}
-		events, err := p.index.Seen(keys[i])
+		events, err := it.index.Seen(keys[i])
 		if err != nil {
 			return nil, nil, err
 		}
-		final := slices.DeleteFunc(slices.Clone(events), func(e depositindex.Event) bool { return !p.chain.IsFinal(e.BlockNumber) })
-		switch first, err := p.firstValid(ctx, final); {
+		final := slices.DeleteFunc(slices.Clone(events), func(e depositindex.Event) bool { return !it.chain.IsFinal(e.BlockNumber) })
+		switch first, err := it.firstValidDeposit(ctx, final); {
 		case err != nil:
 			return nil, nil, err
 		case first != nil:
@@ -169,20 +169,20 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 // withdrawal credentials, not those of the deposit, and the owner may have switched them since, for example to compounding.
 // Such a switch must not look like a wrong deposit. So if a valid switch explains the difference, the result has the
 // credentials that the payer was asked to use.
-func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
-	view := p.session.View()
+func (it *depositIteration) stakeInState(e depositindex.Event) *fsmpb.Stake {
+	view := it.session.View()
 	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {
 		e.Credentials = validator.Credentials(t.GetCredentials())
 	}
 	return stakeOf(e)
 }
 
-func (p *pass) observeOffers(ctx context.Context, c *fsmpb.ObserveOffers) error {
-	if _, err := p.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
+func (it *depositIteration) observeOffers(ctx context.Context, c *fsmpb.ObserveOffers) error {
+	if _, err := it.session.Propose(ctx, fsmpb.NewCommand(c)); err != nil {
 		return fmt.Errorf("record the deposits of %d offered keys: %w", len(c.GetFound()), err)
 	}
 	if len(c.GetFound()) > 0 {
-		p.log.Info("deposits found for offered keys", "keys", len(c.GetFound()))
+		it.log.Info("deposits found for offered keys", "keys", len(c.GetFound()))
 	}
 	return nil
 }

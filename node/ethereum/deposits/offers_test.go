@@ -118,7 +118,7 @@ func TestSearchFindsOfferedKeysBeyondAnUnpaidBatch(t *testing.T) {
 	require.True(t, s.View().Meta().GetOffers().GetSearchDone() && s.View().Meta().GetOffers().GetUnknown())
 }
 
-func TestPoolsArePaidByTheirTermsAndTheFlags(t *testing.T) {
+func TestPoolsArePaidByTheirSettingsAndTheFlags(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
 		cfg.AllowedOwners = []common.Address{poolOwner}
@@ -161,7 +161,7 @@ func TestPoolIsCorrectedWhileItsDepositsAreSigned(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.mine()
-	require.ErrorContains(t, d.pass(t.Context(), leader), "deposit-terms-differ")
+	require.ErrorContains(t, d.iterate(t.Context(), leader), "deposit-terms-differ")
 	require.Empty(t, s.Status(), "one refused pass is no alarm: %s", s.Detail())
 	s.runUntilStable(d, leader)
 	s.requirePaid(2)
@@ -175,8 +175,8 @@ func TestOnlyAffordableKeysAreSigned(t *testing.T) {
 	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{AmountGwei: validator.ActivationGwei, Funding: funding.None{}}}
 	f := fees{capWei: big.NewInt(params.GWei)}
 	for ether, want := range map[int64]int{0: 0, 32: 0, 33: 1, 96: 2, 97: 3, 1000: 3} {
-		p := &pass{Controller: s.controller(), session: s.Begin(), chain: chainView{balance: chaintest.Ether(ether)}}
-		keys, err := p.affordable(make([]*fsmpb.Key, 3), f)
+		p := &depositIteration{Controller: s.controller(), session: s.Begin(), chain: chainView{balance: chaintest.Ether(ether)}}
+		keys, err := p.affordableKeys(make([]*fsmpb.Key, 3), f)
 		require.NoError(t, err)
 		require.Len(t, keys, want, "%d ETH", ether)
 		require.Equal(t, want < 3, len(p.reasons) == 1)

@@ -20,20 +20,20 @@ type handledDeposit struct {
 
 // logRequests links the deposits in list to the API requests for keys that caused them. It logs one line for each request, and
 // adds a span for each deposit to the request's trace. It knows only the requests that this leader has received.
-func (p *pass) logRequests(ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit) {
+func (it *depositIteration) logRequests(ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit) {
 	type share struct {
 		pod      string
 		deposits int
 	}
 	shares := make(map[string]*share)
 	order := []string(nil)
-	view := p.session.View()
+	view := it.session.View()
 	for _, f := range list {
 		pod := view.Key(f.pubkey).GetReservedBy()
 		if pod == "" {
 			continue
 		}
-		origin := p.cfg.Origins.Of(tracing.Pod(pod))
+		origin := it.cfg.Origins.Of(tracing.Pod(pod))
 		if origin.RequestID == "" {
 			continue
 		}
@@ -42,7 +42,7 @@ func (p *pass) logRequests(ctx context.Context, step string, kind trace.SpanKind
 			order = append(order, origin.RequestID)
 		}
 		shares[origin.RequestID].deposits++
-		_, span := tracing.Continue(origin.Context(ctx), p.cfg.Tracer, step, trace.WithTimestamp(began), trace.WithSpanKind(kind))
+		_, span := tracing.Continue(origin.Context(ctx), it.cfg.Tracer, step, trace.WithTimestamp(began), trace.WithSpanKind(kind))
 		if !span.IsRecording() {
 			continue
 		}
@@ -54,7 +54,7 @@ func (p *pass) logRequests(ctx context.Context, step string, kind trace.SpanKind
 		span.End()
 	}
 	for _, id := range order {
-		p.log.Info(step+" for request", //nolint:sloglint // the steps are constants
+		it.log.Info(step+" for request", //nolint:sloglint // the steps are constants
 			"request_id", id, "pod", shares[id].pod, "deposits", shares[id].deposits)
 	}
 }

@@ -35,36 +35,36 @@ type evidence struct {
 }
 
 // prove checks suspected outcomes of deposits (claims) against the finalized chain. For each confirmed outcome, it returns an
-// observation for the caller to record in the replicated state. Unconfirmed outcomes are left to a later pass of the
+// observation for the caller to record in the replicated state. Unconfirmed outcomes are left to a later iteration of the
 // controller.
-func (p *pass) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation, error) {
-	if len(claims) == 0 || !p.chain.HasFinal {
+func (it *depositIteration) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation, error) {
+	if len(claims) == 0 || !it.chain.HasFinal {
 		return nil, nil
 	}
-	e, err := p.readEvidence(ctx, claims)
+	e, err := it.readEvidence(ctx, claims)
 	if err != nil {
 		return nil, err
 	}
 	var proven []*fsmpb.Observation
 	for _, c := range claims {
-		ok, w, err := p.isProven(ctx, c, e)
+		ok, w, err := it.isProven(ctx, c, e)
 		if err != nil {
 			return nil, err
 		}
 		if w != nil {
-			w.OtherAccount = !p.ours(c.deposit)
-			p.reasons = append([]*waiting.Reason{w}, p.reasons...)
+			w.OtherAccount = !it.isOwnTransaction(c.deposit)
+			it.reasons = append([]*waiting.Reason{w}, it.reasons...)
 		}
 		if !ok {
 			continue
 		}
-		if w := p.checkOtherClients(ctx, c); w != nil {
-			p.reasons = append([]*waiting.Reason{w}, p.reasons...)
+		if w := it.checkOtherClients(ctx, c); w != nil {
+			it.reasons = append([]*waiting.Reason{w}, it.reasons...)
 			continue
 		}
 		if c.block == nil {
 			c.reason = lostReason(c)
-			p.log.Error("deposit lost: operator must resume deposits", "reason", c.reason)
+			it.log.Error("deposit lost: operator must resume deposits", "reason", c.reason)
 		}
 		proven = append(proven, c.observation())
 	}
@@ -73,7 +73,7 @@ func (p *pass) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation,
 
 // readEvidence reads the blocks, nonces and events that the claims need. It must run after the receipts were read. Only in
 // that order does a missing receipt show that a transaction is not in the final block.
-func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, error) {
+func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (evidence, error) {
 	e := evidence{blocks: make(map[uint64]*chain.Block), nonces: make(map[common.Address]*hexutil.Uint64)}
 	for _, c := range claims {
 		if c.block != nil {
@@ -89,20 +89,20 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 		calls = append(calls, chain.GetBlock(number, &blocks[i]))
 	}
 	for account, nonce := range e.nonces {
-		calls = append(calls, chain.GetNonce(account, p.chain.Final, nonce))
+		calls = append(calls, chain.GetNonce(account, it.chain.Final, nonce))
 	}
-	if err := p.client.All(ctx, calls...); err != nil {
+	if err := it.client.All(ctx, calls...); err != nil {
 		return e, err
 	}
 	if len(e.nonces) > 0 || slices.ContainsFunc(claims, func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }) {
 		// Update the index first, because a reorg may have happened since its last update.
-		err := p.readEvents(ctx)
+		err := it.readEvents(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
-			p.addReason(w) // The pass continues.
+			it.addReason(w) // The iteration continues.
 		} else if err != nil {
 			return e, err
 		}
-		e.events = err == nil && p.indexed
+		e.events = err == nil && it.indexed
 	}
 	for i, number := range numbers {
 		e.blocks[number] = blocks[i]
@@ -112,7 +112,7 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 
 // checkOtherClients returns a reason to wait if the claim is that a deposit is lost, but another execution client has a
 // receipt for that deposit.
-func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
+func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 	if c.kind != fsmpb.Observation_KIND_LOST {
 		return nil
 	}
@@ -120,17 +120,17 @@ func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 	for _, a := range c.deposit.GetAttempts() {
 		transactions = append(transactions, common.Hash(a.GetTxHash()))
 	}
-	other := p.clients.FindReceipt(ctx, transactions, func(r *chain.Receipt) bool { return p.pays(r, c.deposit) })
+	other := it.clients.FindReceipt(ctx, transactions, func(r *chain.Receipt) bool { return it.receiptPaysDeposit(r, c.deposit) })
 	if other == "" {
 		return nil
 	}
 	return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the deposit for 0x%[2]x: lost according to %[1]s, "+
 		"included according to %[3]s: remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
-		p.client.URL, c.deposit.GetPubkey(), other)
+		it.client.URL, c.deposit.GetPubkey(), other)
 }
 
 // isProven reports whether the final chain confirms the claim. If it does not, isProven may also return a reason to wait.
-func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
+func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
 	if c.block != nil {
 		now := e.blocks[uint64(c.block.BlockNumber)]
 		final := now != nil && now.Hash == c.block.BlockHash
@@ -142,33 +142,33 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 		}
 		// Check whether the deposit was front-run, and retire the key if so. This must happen before the deposit is recorded
 		// as final (KIND_FINAL), because from then on pods can get the key.
-		err := p.retireFrontRun(ctx, c.deposit)
-		return err == nil, nil, p.addIfReason(err)
+		err := it.retireFrontRun(ctx, c.deposit)
+		return err == nil, nil, it.addIfReason(err)
 	}
 	used := uint64(*e.nonces[common.Address(c.deposit.GetAccount())]) > c.deposit.GetAttempts()[0].GetNonce()
 	if !used || !e.events {
 		return false, nil, nil
 	}
-	anchor := p.index.Anchor()
+	anchor := it.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() {
 		// The index has only the events after the anchor block, but this deposit may have been included earlier. So look for
 		// it in the beacon state, which covers the earlier blocks.
-		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
+		switch exists, err := it.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
-			return false, nil, p.addIfReason(err)
+			return false, nil, it.addIfReason(err)
 		case exists:
 			return false, waiting.For(waiting.ReceiptsMissing, "the beacon state has a deposit for 0x%x, but execution client %s has no receipt: "+
 				"use a client that has the receipts from block %d on; if another party made the deposit, also set --index-all-deposits",
-				c.deposit.GetPubkey(), p.client.URL, first.GetFinalBlock()), nil
+				c.deposit.GetPubkey(), it.client.URL, first.GetFinalBlock()), nil
 		}
 	}
-	if anchor == 0 && p.cfg.StartBlock > first.GetFinalBlock()+1 {
+	if anchor == 0 && it.cfg.StartBlock > first.GetFinalBlock()+1 {
 		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block %d is too late: "+
 			"the deposit for 0x%x was signed after block %d and may be included before the start block: set it to %[3]d or earlier",
-			p.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
+			it.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}
-	return p.neverIncluded(ctx, c.deposit)
+	return it.neverIncluded(ctx, c.deposit)
 }
 
 // neverIncluded confirms that a deposit never reached the chain. It is called when another transaction seems to have used the
@@ -176,13 +176,13 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 //   - An event in a block that a reorg has replaced is ignored.
 //   - An event from one of the deposit's own transactions shows that the deposit was included after all.
 //   - A third party's event delays the decision until its block is final. retireForeign then retires the key.
-func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
-	seen, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
+func (it *depositIteration) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
+	seen, err := it.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
 		return false, waiting.For(waiting.IndexFailed, "%v", err), nil
 	}
 	for _, at := range seen {
-		reorged, err := p.isReorged(ctx, at.Place)
+		reorged, err := it.isReorged(ctx, at.Place)
 		switch {
 		case err != nil:
 			return false, nil, err
@@ -190,8 +190,8 @@ func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *wait
 		case isAttempt(d, at.TxHash):
 			return false, waiting.For(waiting.ReceiptsMissing, "the deposit for 0x%x is on the chain in transaction %s, "+
 				"but execution client %s has no receipt: use a client that indexes all transactions",
-				d.GetPubkey(), at.TxHash, p.client.URL), nil
-		case !p.chain.IsFinal(at.BlockNumber):
+				d.GetPubkey(), at.TxHash, it.client.URL), nil
+		case !it.chain.IsFinal(at.BlockNumber):
 			return false, nil, nil
 		}
 	}

@@ -27,14 +27,14 @@ func (s *scene) reorg(parent common.Hash, blocks int) {
 	}
 }
 
-// confirm makes passes, with a block before each, until all deposits are final.
+// confirm runs iterations, with a block before each, until all deposits are final.
 func (s *scene) confirm(d *Controller, in Session) {
 	s.t.Helper()
 	for range 100 {
 		s.mine()
-		require.NoError(s.t, d.pass(s.t.Context(), in))
+		require.NoError(s.t, d.iterate(s.t.Context(), in))
 		if n := s.States(); len(n) == 1 && n[fsmpb.DepositState_DEPOSIT_STATE_FINAL] > 0 {
-			require.NoError(s.t, d.pass(s.t.Context(), in))
+			require.NoError(s.t, d.iterate(s.t.Context(), in))
 			return
 		}
 	}
@@ -53,14 +53,14 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 		d := s.controller()
 		leader := s.Begin()
 		start := s.Head().Hash()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
 		s.reorg(start, 3)
 		require.Zero(t, s.Count())
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])
 		s.confirm(d, leader)
 		s.requirePaid(2)
@@ -83,15 +83,15 @@ func TestReorgMovesADepositToAnotherBlock(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	start := s.Head().Hash()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	was := s.only()
 
 	s.reorg(start, 1)
 	require.NoError(t, s.Client.SendTransaction(t.Context(), decodedTx(t, was)))
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	is := s.only()
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_MINED, is.GetState())
 	require.NotEqual(t, was.GetBlockHash(), is.GetBlockHash())
@@ -124,10 +124,10 @@ func TestDepositIsFinalWhenItsBlockIsFinalized(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	for range 30 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 	}
 	s.confirm(d, leader)
@@ -147,27 +147,27 @@ func TestForeignTransactionWithTheNonceOfADeposit(t *testing.T) {
 		s.Backend.Commit() // so that there are final blocks
 	}
 	s.Front.Hook(noSending, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED])
 
 	s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
 	s.mine()
 	s.Front.Hook(nil, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ForeignTransaction), s.Status())
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED], "it is not final that it is lost")
 
 	for range 4 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Equal(t, string(waiting.Stopped), s.Status())
 	require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 2}, s.States())
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()), "the next leader")
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()), "the next leader")
 	require.Zero(t, s.Count())
 
 	s.Propose(fsmpb.NewCommand(&fsmpb.SetDepositStatus{}))
-	require.NoError(t, d.pass(t.Context(), s.Begin()))
+	require.NoError(t, d.iterate(t.Context(), s.Begin()))
 	require.Equal(t, string(waiting.Stopped), s.Status(), "nothing but an operator ends it")
 	s.Resume()
 	s.confirm(s.controller(), s.Begin())
@@ -178,7 +178,7 @@ func TestForeignTransactionWithTheNonceOfADeposit(t *testing.T) {
 
 func TestForeignTransactionWithTheNextNonceStopsDeposits(t *testing.T) {
 	t.Parallel()
-	for name, mined := range map[string]bool{"mined": true, "pending": false} {
+	for name, included := range map[string]bool{"mined": true, "pending": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, chaintest.NewChain(t), 1)
@@ -187,12 +187,12 @@ func TestForeignTransactionWithTheNextNonceStopsDeposits(t *testing.T) {
 			leader := s.Begin()
 			s.runUntilStable(d, leader)
 			s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
-			if mined {
+			if included {
 				s.mine()
 			}
 			s.Ask("b", 1)
-			require.NoError(t, d.pass(t.Context(), leader))
-			require.Equal(t, map[bool]string{true: string(waiting.Stopped), false: string(waiting.ForeignTransaction)}[mined], s.Status())
+			require.NoError(t, d.iterate(t.Context(), leader))
+			require.Equal(t, map[bool]string{true: string(waiting.Stopped), false: string(waiting.ForeignTransaction)}[included], s.Status())
 			require.Contains(t, s.Detail(), "keysteward deposits resume")
 			require.Contains(t, s.Detail(), "--funding-keystore")
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])
@@ -207,7 +207,7 @@ func TestFundingAccountIsRecordedWithoutPendingTransactions(t *testing.T) {
 	s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.PendingTransactions), s.Status())
 	s.runUntilStable(d, leader)
 	s.requirePaid(1)
@@ -225,7 +225,7 @@ func TestMissingFinalTransactions(t *testing.T) {
 	s.requirePaid(1)
 	s.reorg(start, 5)
 	s.Ask("b", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ChainReset), s.Status())
 	require.Equal(t, uint64(0), s.Count())
 }
@@ -239,7 +239,7 @@ func TestEventsAreReadAgainAfterAReorg(t *testing.T) {
 	}
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, uint64(4), d.Index().Status().NextBlock)
 
 	s.reorg(start, 0)
@@ -249,7 +249,7 @@ func TestEventsAreReadAgainAfterAReorg(t *testing.T) {
 		s.mine()
 	}
 	s.Ask("a", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.requireRetired(1)
 	require.Zero(t, s.Nonce(s.address()))
 }

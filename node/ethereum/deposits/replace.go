@@ -19,50 +19,50 @@ import (
 // replaceStuck signs a replacement for every transaction that has been pending for too long, and commits it to the Raft log.
 // The replacement has the same nonce and higher fees. The earlier transactions are still tracked, because any of them can be
 // the one that is included.
-func (p *pass) replaceStuck(ctx context.Context) error {
-	if !p.view.MayReplace() {
+func (it *depositIteration) replaceStuck(ctx context.Context) error {
+	if !it.view.MayReplace() {
 		return nil
 	}
-	reserved, err := p.reserved(p.view)
+	reserved, err := it.reservedWei(it.view)
 	if err != nil {
 		return err
 	}
-	for _, d := range p.stuck() {
+	for _, d := range it.stuckTransactions() {
 		last := d.GetAttempts()[len(d.GetAttempts())-1]
-		bumped, w := p.bump(d)
+		bumped, w := it.replacementFees(d)
 		if w != nil {
-			p.addReason(w)
+			it.addReason(w)
 			continue
 		}
 		more := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
 		more.Mul(more, new(big.Int).SetUint64(gasLimitOf(d)))
-		if more.Add(more, reserved).Cmp(p.chain.balance) > 0 {
-			p.addReason(waiting.For(waiting.InsufficientFunds,
+		if more.Add(more, reserved).Cmp(it.chain.balance) > 0 {
+			it.addReason(waiting.For(waiting.InsufficientFunds,
 				"funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
-				p.cfg.Funding.Address(), format.ETH(p.chain.balance), describe(d), format.ETH(more)))
+				it.cfg.Funding.Address(), format.ETH(it.chain.balance), describeTransaction(d), format.ETH(more)))
 			continue
 		}
 		reserved = more
-		if err := p.replaceOne(ctx, d, bumped); err != nil {
-			return p.addIfReason(err) // A reason to wait is only recorded, so that transactions signed earlier are still sent.
+		if err := it.replaceOne(ctx, d, bumped); err != nil {
+			return it.addIfReason(err) // A reason to wait is only recorded, so that transactions signed earlier are still sent.
 		}
 	}
 	return nil
 }
 
-// stuck lists the transactions that need a replacement, ordered by nonce. A transaction is stuck if its newest attempt has
+// stuckTransactions lists the transactions that need a replacement, ordered by nonce. A transaction is stuck if its newest attempt has
 // been pending for ReplaceAfter blocks, and one of two conditions is met: the attempt has the account's next nonce on the
 // chain, or its fee cap is below the current base fee plus the minimum tip.
-func (p *pass) stuck() []transaction {
+func (it *depositIteration) stuckTransactions() []transaction {
 	var list []transaction
-	head := uint64(p.chain.Head.Number)
-	floor := new(big.Int).Add(p.chain.Head.BaseFee.ToInt(), big.NewInt(minTip))
-	for _, d := range pendingTransactions(p.session.View()) {
+	head := uint64(it.chain.Head.Number)
+	floor := new(big.Int).Add(it.chain.Head.BaseFee.ToInt(), big.NewInt(minTip))
+	for _, d := range pendingTransactions(it.session.View()) {
 		last := d.GetAttempts()[len(d.GetAttempts())-1]
-		if !p.ours(d) || last.GetNonce() < p.chain.latest || head < last.GetHeadBlock()+p.cfg.ReplaceAfter {
+		if !it.isOwnTransaction(d) || last.GetNonce() < it.chain.latest || head < last.GetHeadBlock()+it.cfg.ReplaceAfter {
 			continue
 		}
-		if last.GetNonce() == p.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {
+		if last.GetNonce() == it.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {
 			list = append(list, d)
 		}
 	}
@@ -72,26 +72,26 @@ func (p *pass) stuck() []transaction {
 	return list
 }
 
-// bump returns the fees for a replacement transaction: the current fees, raised to the minimum that execution clients
+// replacementFees returns the fees for a replacement transaction: the current fees, raised to the minimum that execution clients
 // require of a replacement. It returns a reason to wait if the fee limit or the number of attempts forbids a replacement.
-func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
+func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
 	requiredCap := replacementFee(last.GetFeeCapWei())
 	requiredTip := replacementFee(last.GetTipWei())
-	limit := new(big.Int).SetUint64(p.cfg.MaxFeeWei)
-	tip := maxBig(requiredTip, p.chain.tip)
-	capWei := new(big.Int).Lsh(p.chain.Head.BaseFee.ToInt(), 1)
+	limit := new(big.Int).SetUint64(it.cfg.MaxFeeWei)
+	tip := maxBig(requiredTip, it.chain.tip)
+	capWei := new(big.Int).Lsh(it.chain.Head.BaseFee.ToInt(), 1)
 	capWei = minBig(maxBig(capWei.Add(capWei, tip), requiredCap), limit)
 	tip = minBig(tip, capWei)
 	if len(d.GetAttempts()) >= fsm.MaxAttempts {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
-			describe(d), last.GetNonce(), fsm.MaxAttempts-1)
+			describeTransaction(d), last.GetNonce(), fsm.MaxAttempts-1)
 	}
 	if capWei.Cmp(requiredCap) < 0 || tip.Cmp(requiredTip) < 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: "+
 			"a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
-			describe(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())),
+			describeTransaction(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())),
 			format.Gwei(limit))
 	}
 	return fees{capWei: capWei, tipWei: tip}, nil
@@ -105,27 +105,27 @@ func replacementFee(wei uint64) *big.Int {
 	return n.Add(n, eighth.Rsh(eighth, 3))
 }
 
-func (p *pass) replaceOne(ctx context.Context, d transaction, f fees) error {
+func (it *depositIteration) replaceOne(ctx context.Context, d transaction, f fees) error {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
 	var tx types.Transaction
 	if err := tx.UnmarshalBinary(last.GetRaw()); err != nil {
-		return fmt.Errorf("decode the logged transaction of %s: %w", describe(d), err)
+		return fmt.Errorf("decode the logged transaction of %s: %w", describeTransaction(d), err)
 	}
-	if tx.To() == nil || *tx.To() != p.contractOf(d) || tx.Nonce() != last.GetNonce() {
-		return fmt.Errorf("check the logged transaction of %s: %w", describe(d), errOtherCall)
+	if tx.To() == nil || *tx.To() != it.contractOf(d) || tx.Nonce() != last.GetNonce() {
+		return fmt.Errorf("check the logged transaction of %s: %w", describeTransaction(d), errOtherCall)
 	}
-	pay := payment{name: describe(d), to: *tx.To(), gas: tx.Gas(), input: tx.Data(), wei: tx.Value()}
-	attempt, err := p.attempt(ctx, pay, tx.Nonce(), f)
+	pay := payment{name: describeTransaction(d), to: *tx.To(), gas: tx.Gas(), input: tx.Data(), wei: tx.Value()}
+	attempt, err := it.signTransaction(ctx, pay, tx.Nonce(), f)
 	if err != nil {
 		return err
 	}
 	failpoint.Reach(PointReplacementSigned)
-	_, err = p.session.Propose(ctx, replacementOf(d, attempt))
+	_, err = it.session.Propose(ctx, replacementOf(d, attempt))
 	if err != nil {
-		return fmt.Errorf("log a replacement transaction of %s: %w", describe(d), err)
+		return fmt.Errorf("log a replacement transaction of %s: %w", describeTransaction(d), err)
 	}
 	failpoint.Reach(PointReplacementLogged)
-	p.log.Info("transaction replaced with higher fees", "of", describe(d), "nonce", tx.Nonce(),
+	it.log.Info("transaction replaced with higher fees", "of", describeTransaction(d), "nonce", tx.Nonce(),
 		"fee_cap_gwei", format.Gwei(f.capWei), "tip_gwei", format.Gwei(f.tipWei), "attempts", len(d.GetAttempts())+1)
 	return nil
 }

@@ -27,7 +27,7 @@ func stuckScene(t *testing.T, changes ...func(*Config)) (s *scene, d *Controller
 	d = s.controller()
 	leader = s.Begin()
 	s.Front.Refusing(isSending)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Len(t, s.only().GetAttempts(), 1)
 	return s, d, leader
 }
@@ -49,10 +49,10 @@ func TestStuckDepositIsReplaced(t *testing.T) {
 	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
 		s, d, leader := stuckScene(t)
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Len(t, s.only().GetAttempts(), 1, "not so soon")
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		attempts := s.attempts()
 		require.Len(t, attempts, 2)
 		first := attempts[0]
@@ -65,7 +65,7 @@ func TestStuckDepositIsReplaced(t *testing.T) {
 			least := new(big.Int).Div(new(big.Int).Mul(fee(first), big.NewInt(1125)), big.NewInt(1000))
 			require.GreaterOrEqual(t, fee(second).Cmp(least), 0, "%s after %s", fee(second), fee(first))
 		}
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Len(t, s.only().GetAttempts(), 2, "the second gets its time")
 
 		s.Front.Refusing(nil)
@@ -81,7 +81,7 @@ func TestReplacedTransactionIsIncluded(t *testing.T) {
 	s, d, leader := stuckScene(t)
 	for range 4 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	attempts := s.attempts()
 	require.Greater(t, len(attempts), 2)
@@ -100,10 +100,10 @@ func TestReplacementInTheClientsPool(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState())
 	d.cfg.ReplaceAfter = 0
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Empty(t, s.Status(), s.Detail())
 	attempts := s.attempts()
 	require.Len(t, attempts, 2)
@@ -121,7 +121,7 @@ func TestReplacementsRespectTheMaximumFee(t *testing.T) {
 	s, d, leader := stuckScene(t, func(cfg *Config) { cfg.MaxFeeWei = most })
 	for range 40 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	attempts := s.attempts()
 	require.Greater(t, len(attempts), 1)
@@ -151,12 +151,12 @@ func TestReplacementExceedsTheBalance(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.Front.Refusing(isSending)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState(), s.Detail())
 	seen := map[string]bool{}
 	for range 20 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		last := s.attempts()[len(s.attempts())-1]
 		require.LessOrEqual(t, last.Cost().Cmp(money), 0, "more than the account has")
 		seen[s.Status()] = true
@@ -176,14 +176,14 @@ func TestAllAttemptsAreLost(t *testing.T) {
 	s, d, leader := stuckScene(t)
 	for range 6 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	n := len(s.only().GetAttempts())
 	require.GreaterOrEqual(t, n, maxLosses)
 	s.PayAt(s.account, 0, chaintest.ContractAddress, new(big.Int), []byte{1}) // reverts
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.Stopped), s.Status())
 	require.Len(t, s.only().GetLosses(), n)
 	s.Front.Refusing(nil)
@@ -223,12 +223,12 @@ func TestReplacementWithoutTheSigner(t *testing.T) {
 	d := s.controller()
 	for range 3 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Len(t, s.only().GetAttempts(), 1)
 	require.Equal(t, string(waiting.SignerUnavailable), s.Status(), s.Detail())
 	s.Front.Hook(nil, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState())
 	s.cfg.Funding = signer
 	s.runUntilStable(s.controller(), leader)

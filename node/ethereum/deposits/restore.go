@@ -13,16 +13,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// noncesUncertain reports whether the next nonce of a funding account was unknown when this pass began. That happens after a
-// restore, because transactions that were signed after the backup may still be pending. [pass.searchSeed] could miss the
-// deposits in those transactions. So it waits for a pass that has read the deposit events after all of them became final.
-func (p *pass) noncesUncertain() bool {
-	if !p.view.RestoreOpen() {
+// noncesUncertain reports whether the next nonce of a funding account was unknown when this iteration began. That happens after a
+// restore, because transactions that were signed after the backup may still be pending. [depositIteration.searchSeed] could miss the
+// deposits in those transactions. So it waits for an iteration that has read the deposit events after all of them became final.
+func (it *depositIteration) noncesUncertain() bool {
+	if !it.view.RestoreOpen() {
 		return false
 	}
-	for a := range p.session.View().Accounts() {
-		was := p.view.Account(a.GetChainId(), a.GetAddress())
-		if (was == nil || was.GetUnsettled()) && a.GetChainId() == p.cfg.Network.ChainID {
+	for a := range it.session.View().Accounts() {
+		was := it.view.Account(a.GetChainId(), a.GetAddress())
+		if (was == nil || was.GetUnsettled()) && a.GetChainId() == it.cfg.Network.ChainID {
 			return true
 		}
 	}
@@ -39,41 +39,41 @@ type nonces struct {
 // recoverNonces records the next nonce of each account for which a restore has left it uncertain. The nonce is known once
 // all of the account's transactions on the chain are final, and the chain includes every deposit that the state records as
 // signed.
-func (p *pass) recoverNonces(ctx context.Context) error {
-	if p.view.RestoreOpen() {
+func (it *depositIteration) recoverNonces(ctx context.Context) error {
+	if it.view.RestoreOpen() {
 		// Forget the third-party deposits found so far, because this cluster may have made them itself after the backup.
-		p.thirdParty = thirdPartySearch{}
+		it.thirdParty = thirdPartySearch{}
 	}
 	var list []*nonces
 	var calls []rpc.BatchElem
-	for a := range p.session.View().Accounts() {
-		if !a.GetUnsettled() || a.GetChainId() != p.cfg.Network.ChainID {
+	for a := range it.session.View().Accounts() {
+		if !a.GetUnsettled() || a.GetChainId() != it.cfg.Network.ChainID {
 			continue
 		}
 		n := &nonces{account: a}
 		address := common.Address(a.GetAddress())
 		list = append(list, n)
 		calls = append(calls, chain.GetNonce(address, "latest", &n.latest), chain.GetNonce(address, "pending", &n.pending),
-			chain.GetNonce(address, p.chain.Final, &n.final))
+			chain.GetNonce(address, it.chain.Final, &n.final))
 	}
 	if len(list) == 0 {
 		return nil
 	}
-	if !p.chain.HasFinal {
+	if !it.chain.HasFinal {
 		return waiting.For(waiting.RestoreUnsettled,
 			"recovering the next nonce of the funding account after a restore: the chain has no final block yet; "+
 				"if a custom network cannot finalize without this cluster's keys, "+
 				"run the servers with --confirmations 1 until the restore is confirmed")
 	}
-	if err := p.client.All(ctx, calls...); err != nil {
+	if err := it.client.All(ctx, calls...); err != nil {
 		return err
 	}
 	for _, n := range list {
 		if w := n.waitReason(); w != nil {
-			p.addReason(w)
+			it.addReason(w)
 			continue
 		}
-		if err := p.recoverNonce(ctx, n); err != nil {
+		if err := it.recoverNonce(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -100,31 +100,31 @@ func (n *nonces) waitReason() *waiting.Reason {
 	return nil
 }
 
-func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
-	_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SettleAccount{
-		ChainId: n.account.GetChainId(), Account: n.account.GetAddress(), NextNonce: uint64(n.latest), BlockNumber: p.chain.Final,
+func (it *depositIteration) recoverNonce(ctx context.Context, n *nonces) error {
+	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SettleAccount{
+		ChainId: n.account.GetChainId(), Account: n.account.GetAddress(), NextNonce: uint64(n.latest), BlockNumber: it.chain.Final,
 	}))
 	if err != nil {
 		return fmt.Errorf("record next nonce of funding account 0x%x as %d: %w", n.account.GetAddress(), n.latest, err)
 	}
-	p.log.Info("funding account nonce recovered", "account", common.Address(n.account.GetAddress()),
+	it.log.Info("funding account nonce recovered", "account", common.Address(n.account.GetAddress()),
 		"restored", n.account.GetNextNonce(), "next", uint64(n.latest))
 	return nil
 }
 
 // reportUnconfirmed tells the operator that deposits are waiting for a restore to be confirmed. It does so only when the
 // confirmation is the last missing step of the restore.
-func (p *pass) reportUnconfirmed(context.Context) error {
-	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
-		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: see keysteward restore status"))
+func (it *depositIteration) reportUnconfirmed(context.Context) error {
+	if view := it.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
+		it.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: see keysteward restore status"))
 	}
 	return nil
 }
 
 // dropLossClaims filters out the claims that a deposit was lost, as long as a restore is unconfirmed. The restored state lacks
 // what the cluster did after the backup, and that alone can make a deposit look lost.
-func (p *pass) dropLossClaims(claims []claim) []claim {
-	if !p.view.RestoreOpen() {
+func (it *depositIteration) dropLossClaims(claims []claim) []claim {
+	if !it.view.RestoreOpen() {
 		return claims
 	}
 	var kept []claim

@@ -60,7 +60,7 @@ func TestRestoreOfABackup(t *testing.T) {
 	s.Ask("a", 1)
 	s.runUntilStable(d, leader)
 	s.Ask("b", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], "%v", s.States())
 	data, index := s.backup()
 
@@ -72,14 +72,14 @@ func TestRestoreOfABackup(t *testing.T) {
 	s.Ask("d", 2)
 	s.runUntilStable(d, leader)
 	s.Ask("e", 1)
-	require.NoError(t, d.pass(t.Context(), leader)) // pending
+	require.NoError(t, d.iterate(t.Context(), leader)) // pending
 	lost := append(s.keysOf("d"), moved)
 	require.Equal(t, s.existing+4, s.Count())
 
 	s.restore(data, index)
 	d = s.controller()
 	leader = s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.RestoreUnsettled), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "are pending")
 	_, refusal := s.Apply(fsmpb.NewCommand(&fsmpb.ConfirmRestore{
@@ -126,7 +126,7 @@ func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 		leader := s.Begin()
 		for passes := 0; len(s.Machine.View().RestoreMissing()) > 0; passes++ {
 			require.Less(t, passes, 20, s.Detail())
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 		}
 	}
 	restore()

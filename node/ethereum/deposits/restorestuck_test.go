@@ -24,11 +24,11 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	leader = s.Begin()
 	s.Front.Refusing(isSending)
 	s.Ask("a", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	data, index := s.backup()
 	for range 2 * replaced {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	lost = s.attempts()[1:]
 	require.Len(t, lost, replaced)
@@ -40,7 +40,7 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	s.Front.Refusing(func(c chaintest.Call) bool { return isSending(c) && string(c.Params[0]) == `"`+first+`"` })
 	for range 3 {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Len(t, s.attempts(), 1, "a rehearsal signs no replacement")
 	s.Propose(fsmpb.NewCommand(&fsmpb.AllowReplacements{Number: 1}))
@@ -51,7 +51,7 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 func TestRestoreWithAStuckDeposit(t *testing.T) {
 	t.Parallel()
 	s, d, leader, _ := stuckRestore(t, 0)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.True(t, s.Machine.View().RestoreOpen())
 	require.Equal(t, fsm.MissingAccount, s.Machine.View().RestoreMissing()[1].Code)
 	s.runUntilStable(d, leader)
@@ -68,7 +68,7 @@ func TestRestoreWithAStuckDeposit(t *testing.T) {
 func TestStuckDepositReplacedInTheLostHistory(t *testing.T) {
 	t.Parallel()
 	s, d, leader, lost := stuckRestore(t, 3)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Greater(t, len(s.attempts()), 1, "replaced while the restore is open")
 	ours := s.attempts()[1]
 	require.Equal(t, lost[2].Nonce(), ours.Nonce())

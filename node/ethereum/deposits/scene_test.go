@@ -122,13 +122,13 @@ func (s *scene) controller() *Controller {
 	return d
 }
 
-// runUntilStable makes passes, with a block before each, until nothing changes.
+// runUntilStable runs iterations, with a block before each, until nothing changes.
 func (s *scene) runUntilStable(d *Controller, in Session) {
 	s.t.Helper()
 	for range 100 {
 		s.mine()
 		before := s.Machine.View().Meta().GetAppliedIndex()
-		require.NoError(s.t, d.pass(s.t.Context(), in))
+		require.NoError(s.t, d.iterate(s.t.Context(), in))
 		if s.Machine.View().Meta().GetAppliedIndex() == before {
 			return
 		}

@@ -14,15 +14,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// These are the numbers of key indexes that are searched per command and per pass.
+// These are the numbers of key indexes that are searched per command and per iteration.
 const (
-	searchChunk = 128
-	searchPass  = 4096
+	searchChunk        = 128
+	searchPerIteration = 4096
 )
 
-// searched reports whether the search for existing deposits of the seed is complete for the configured chain, contract and
+// isSeedSearched reports whether the search for existing deposits of the seed is complete for the configured chain, contract and
 // start block. If genesis is not nil, the search must also have run on the chain with that genesis block.
-func (c *Controller) searched(view *fsm.View, genesis *chain.Block) bool {
+func (c *Controller) isSeedSearched(view *fsm.View, genesis *chain.Block) bool {
 	s := view.Meta().GetSeedSearch()
 	cfg := c.cfg
 	return s.GetDone() && s.GetChainId() == cfg.Network.ChainID &&
@@ -34,55 +34,55 @@ func (c *Controller) searched(view *fsm.View, genesis *chain.Block) bool {
 // searchSeed searches for existing deposits of the seed's keys before any key is used. The seed may have been used before,
 // and validators may be running with its keys. Keys with a deposit are adopted: the cluster takes them over without
 // depositing again. The search needs a complete index. It is repeated if the operator sets an earlier start block.
-func (p *pass) searchSeed(ctx context.Context) error {
-	view := p.session.View()
-	if p.searched(view, p.chain.Genesis) || view.Secret(fsm.SecretSeed) == nil {
+func (it *depositIteration) searchSeed(ctx context.Context) error {
+	view := it.session.View()
+	if it.isSeedSearched(view, it.chain.Genesis) || view.Secret(fsm.SecretSeed) == nil {
 		return nil
 	}
-	if p.noncesUncertain() {
+	if it.noncesUncertain() {
 		return nil // The search must wait. recoverNonces reports why in the deposit status.
 	}
-	if !p.indexed {
-		p.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
-			p.index.Status().NextBlock, uint64(p.chain.Head.Number)))
+	if !it.indexed {
+		it.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
+			it.index.Status().NextBlock, uint64(it.chain.Head.Number)))
 		return nil
 	}
-	if w := p.checkEarlierDeposits(); w != nil {
-		p.addReason(w)
+	if w := it.checkEarlierDeposits(); w != nil {
+		it.addReason(w)
 		return nil
 	}
-	seed, err := p.seed(ctx)
+	seed, err := it.seed(ctx)
 	if err != nil {
-		return p.addIfReason(err)
+		return it.addIfReason(err)
 	}
 	defer seed.Zero()
 	holes := holesOf(view)
-	for range searchPass / searchChunk {
-		more, err := p.searchNext(ctx, seed, holes)
+	for range searchPerIteration / searchChunk {
+		more, err := it.searchNext(ctx, seed, holes)
 		if err != nil {
 			return err
 		}
 		if !more {
-			return p.generate(ctx)
+			return it.generate(ctx)
 		}
 	}
-	p.addReason(waiting.For(waiting.SearchingSeed, "searching for existing deposits of this seed: key index %d",
-		p.session.View().Meta().GetSeedSearch().GetNextIndex()))
+	it.addReason(waiting.For(waiting.SearchingSeed, "searching for existing deposits of this seed: key index %d",
+		it.session.View().Meta().GetSeedSearch().GetNextIndex()))
 	return nil
 }
 
 // searchNext searches the next chunk of key indexes from searchPlan, and reports whether the search should continue.
-func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
-	view := p.session.View()
+func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
+	view := it.session.View()
 	meta := view.Meta()
-	wide, err := p.needsWideSearch(view)
+	wide, err := it.needsWideSearch(view)
 	if err != nil {
 		return false, err
 	}
-	s := p.searchProgress(meta.GetSeedSearch())
+	s := it.searchProgress(meta.GetSeedSearch())
 	c := &fsmpb.AdoptKeys{FirstIndex: s.GetNextIndex(), Search: s}
 	indexes := nextIndexes(searchPlan(meta, holes, s.GetFound(), wide), s.GetNextIndex(), searchChunk)
-	found, notFinal, err := p.findKeys(ctx, seed, indexes)
+	found, notFinal, err := it.findKeys(ctx, seed, indexes)
 	if err != nil {
 		return false, err
 	}
@@ -99,12 +99,12 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 	}
 	s.Done = notFinal == nil && len(nextIndexes(searchPlan(meta, holes, s.GetFound(), wide), s.GetNextIndex(), 1)) == 0
 	if s.GetNextIndex() > c.GetFirstIndex() || s.GetDone() {
-		if err := p.adopt(ctx, c); err != nil {
+		if err := it.adopt(ctx, c); err != nil {
 			return false, err
 		}
 	}
 	if notFinal != nil {
-		p.addReason(waiting.For(waiting.SearchingSeed,
+		it.addReason(waiting.For(waiting.SearchingSeed,
 			"the existing deposit for key index %d of the seed, in block %d, is not final yet: no key is generated before the search is complete",
 			indexes[notFinal.at], notFinal.block))
 		return false, nil
@@ -114,12 +114,12 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 
 // findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no deposit. The list ends
 // before the first key whose deposit is not final.
-func (p *pass) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
-	pubkeys, err := p.cfg.searchedKeys(ctx, seed, indexes)
+func (it *depositIteration) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
+	pubkeys, err := it.cfg.searchedKeys(ctx, seed, indexes)
 	if err != nil {
 		return nil, nil, err
 	}
-	stakes, notFinal, err := p.stakes(ctx, pubkeys)
+	stakes, notFinal, err := it.finalStakes(ctx, pubkeys)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -136,13 +136,13 @@ func (p *pass) findKeys(ctx context.Context, seed *validator.Seed, indexes []uin
 }
 
 // searchProgress returns the progress of the search on this chain.
-func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
-	cfg := p.cfg
+func (it *depositIteration) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
+	cfg := it.cfg
 	s := &fsmpb.SeedSearch{
-		ChainId: cfg.Network.ChainID, GenesisHash: p.chain.Genesis.Hash[:], Contract: cfg.Network.DepositContract[:],
-		BlockNumber: uint64(p.chain.Head.Number),
+		ChainId: cfg.Network.ChainID, GenesisHash: it.chain.Genesis.Hash[:], Contract: cfg.Network.DepositContract[:],
+		BlockNumber: uint64(it.chain.Head.Number),
 	}
-	if before, known := p.index.Before(); !known || before > 0 {
+	if before, known := it.index.Before(); !known || before > 0 {
 		s.StartBlock = cfg.StartBlock // The start block matters only if the index may lack earlier deposits.
 	}
 	if fsm.SameSearch(s, old) && !old.GetDone() {
@@ -153,32 +153,32 @@ func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
 }
 
 // adopt records the progress of the search in the state, together with the keys that were found to have a deposit.
-func (p *pass) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error {
-	_, err := p.session.Propose(ctx, fsmpb.NewCommand(c))
+func (it *depositIteration) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error {
+	_, err := it.session.Propose(ctx, fsmpb.NewCommand(c))
 	if err != nil {
 		return fmt.Errorf("record the search for existing deposits from key index %d: %w", c.GetFirstIndex(), err)
 	}
-	p.logAdopted(c.GetFound())
+	it.logAdopted(c.GetFound())
 	if c.GetSearch().GetDone() {
-		p.log.Info("searched for existing deposits", "indexes", c.GetSearch().GetNextIndex(), "block", c.GetSearch().GetBlockNumber())
+		it.log.Info("searched for existing deposits", "indexes", c.GetSearch().GetNextIndex(), "block", c.GetSearch().GetBlockNumber())
 	}
 	return nil
 }
 
-func (p *pass) logAdopted(found []*fsmpb.FoundKey) {
-	view := p.session.View()
+func (it *depositIteration) logAdopted(found []*fsmpb.FoundKey) {
+	view := it.session.View()
 	for _, f := range found {
 		if view.Key(f.GetPubkey()).GetAdopted() == nil {
 			continue // The state already had the key.
 		}
-		p.log.Warn("existing deposit found: key quarantined until confirm-stopped",
+		it.log.Warn("existing deposit found: key quarantined until confirm-stopped",
 			"pubkey", fmt.Sprintf("0x%x", f.GetPubkey()), "index", f.GetIndex(), "block", f.GetStake().GetBlockNumber())
 	}
 }
 
-// namedRanges returns the key indexes to search for existing deposits: a range of wideGap indexes from each start index that
+// startIndexRanges returns the key indexes to search for existing deposits: a range of wideGap indexes from each start index that
 // the operator has named (Config.StartIndexes).
-func namedRanges(starts []uint64) []indexRange {
+func startIndexRanges(starts []uint64) []indexRange {
 	var ranges []indexRange
 	for _, start := range starts {
 		ranges = append(ranges, indexRange{start, start + wideGap})
@@ -186,46 +186,46 @@ func namedRanges(starts []uint64) []indexRange {
 	return ranges
 }
 
-// searchNamed searches for existing deposits, starting at each key index in Config.StartIndexes. It does so once per
+// searchStartIndexes searches for existing deposits, starting at each key index in Config.StartIndexes. It does so once per
 // process. New deposits do not wait for this search, because each key is checked before its deposit is signed.
-func (p *pass) searchNamed(ctx context.Context) error {
-	view := p.session.View()
-	if len(p.named) == 0 || !p.indexed || !p.searched(view, p.chain.Genesis) || !canAdoptMore(view) {
+func (it *depositIteration) searchStartIndexes(ctx context.Context) error {
+	view := it.session.View()
+	if len(it.startRanges) == 0 || !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) || !canAdoptMore(view) {
 		return nil
 	}
-	seed, err := p.seed(ctx)
+	seed, err := it.seed(ctx)
 	if err != nil {
-		return p.addIfReason(err)
+		return it.addIfReason(err)
 	}
 	defer seed.Zero()
-	for n := 0; n < searchPass/searchChunk && len(p.named) > 0; n++ {
-		if err := p.searchNamedNext(ctx, seed); err != nil {
-			return p.addIfReason(err)
+	for n := 0; n < searchPerIteration/searchChunk && len(it.startRanges) > 0; n++ {
+		if err := it.searchStartIndexesNext(ctx, seed); err != nil {
+			return it.addIfReason(err)
 		}
 	}
 	return nil
 }
 
-func (p *pass) searchNamedNext(ctx context.Context, seed *validator.Seed) error {
-	r := &p.named[0]
-	indexes := nextIndexes(p.named[:1], 0, searchChunk)
+func (it *depositIteration) searchStartIndexesNext(ctx context.Context, seed *validator.Seed) error {
+	r := &it.startRanges[0]
+	indexes := nextIndexes(it.startRanges[:1], 0, searchChunk)
 	if len(indexes) == 0 {
-		p.log.Info("searched from a named start index", "to", r.to)
-		p.named = p.named[1:]
+		it.log.Info("searched from a named start index", "to", r.to)
+		it.startRanges = it.startRanges[1:]
 		return nil
 	}
-	found, notFinal, err := p.findKeys(ctx, seed, indexes)
+	found, notFinal, err := it.findKeys(ctx, seed, indexes)
 	if err != nil {
 		return err
 	}
-	view := p.session.View()
+	view := it.session.View()
 	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool {
 		if f != nil {
 			r.to = max(r.to, f.GetIndex()+1+wideGap)
 		}
 		return f == nil || view.Key(f.GetPubkey()) != nil
 	})
-	if err := p.adoptMore(ctx, found); err != nil {
+	if err := it.adoptMore(ctx, found); err != nil {
 		return err
 	}
 	if notFinal != nil {
@@ -242,13 +242,13 @@ func canAdoptMore(view *fsm.View) bool {
 }
 
 // adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys must be ordered by index.
-func (p *pass) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
+func (it *depositIteration) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
 	for chunk := range slices.Chunk(found, searchChunk) {
-		_, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{Found: chunk}))
+		_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{Found: chunk}))
 		if err != nil {
 			return fmt.Errorf("adopt keys from index %d: %w", chunk[0].GetIndex(), err)
 		}
-		p.logAdopted(chunk)
+		it.logAdopted(chunk)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 	second.seeds = first.seeds
 	d := second.controller()
 	leader := second.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, []uint64{0, 1, 2}, second.adopted(), "before the first request")
 	second.Ask("b", 2)
 	second.runUntilStable(d, leader)
@@ -96,7 +96,7 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 		"it is handed out, without a deposit")
 	// Its secret is derived, like that of any other key of the seed.
 	next := second.Begin()
-	require.NoError(t, second.controller().pass(t.Context(), next))
+	require.NoError(t, second.controller().iterate(t.Context(), next))
 	require.Len(t, second.adoptedKeys(), 3, "a later leader searches no more")
 	second.requireOneEach()
 }
@@ -133,17 +133,17 @@ func TestSearchFindsRangesAtUsualStarts(t *testing.T) {
 
 func TestSearchPlan(t *testing.T) {
 	t.Parallel()
-	indexes := nextIndexes(searchPlan(nil, nil, 0, true), 0, searchPass)
+	indexes := nextIndexes(searchPlan(nil, nil, 0, true), 0, searchPerIteration)
 	require.IsIncreasing(t, indexes)
 	require.Less(t, len(indexes), 2200, "each index costs a derivation")
 	require.Subset(t, indexes, []uint64{0, 137, 1000, 1500, 2048, 5000, 10_000, 10_019, 25_001, 100_000, 1_000_000})
-	require.Subset(t, nextIndexes(searchPlan(nil, nil, 5001, true), 5001, searchPass), []uint64{5001, 6024, 105_001})
+	require.Subset(t, nextIndexes(searchPlan(nil, nil, 5001, true), 5001, searchPerIteration), []uint64{5001, 6024, 105_001})
 }
 
 func TestSearchIsShortWithoutUnknownDeposits(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1, fullSearch)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	search := s.Machine.View().Meta().GetSeedSearch()
 	require.True(t, search.GetDone())
 	require.EqualValues(t, gapLimit, search.GetNextIndex())
@@ -194,7 +194,7 @@ func TestSearchWaitsForFinality(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.SearchingSeed), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "key index 1 of the seed, in block 2, is not final")
 	require.Equal(t, []uint64{0}, s.adopted())
@@ -219,7 +219,7 @@ func TestSearchAfterKeysWereGenerated(t *testing.T) {
 	cfg := s.cfg
 	s.cfg = Config{}
 	s.Ask("a", 2)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Equal(t, string(waiting.Unconfigured), s.Status())
 	require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 2}, s.States())
 
@@ -246,7 +246,7 @@ func TestNothingIsSignedBeforeTheSearch(t *testing.T) {
 	cfg := s.cfg
 	s.cfg = Config{}
 	s.Ask("a", 4)
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	s.cfg = cfg
 	s.deposited(3)
 	for range 3 {
@@ -256,7 +256,7 @@ func TestNothingIsSignedBeforeTheSearch(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	for range 2 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		require.Equal(t, string(waiting.SearchingSeed), s.Status(), s.Detail())
 		require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 4}, s.States())
 		require.Zero(t, s.Machine.View().Meta().GetKeyCounts()[fsmpb.KeyState_KEY_STATE_RETIRED])
@@ -297,7 +297,7 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 	s.deposited(10, 25, 40, 55, 70, 85)
 	leader := s.Begin()
 	leader.After = func(cmd *fsmpb.Command) bool { return cmd.GetAdoptKeys() == nil }
-	require.ErrorIs(t, s.controller().pass(t.Context(), leader), fsmtest.ErrOutcomeUnknown)
+	require.ErrorIs(t, s.controller().iterate(t.Context(), leader), fsmtest.ErrOutcomeUnknown)
 	to := s.Machine.View().Meta().GetSeedSearch().GetNextIndex()
 	require.NotZero(t, to)
 	s.Ask("a", 1)
@@ -322,7 +322,7 @@ func TestSearchSkipsUnusedIndexesAndFollowsUnexplainedNonces(t *testing.T) {
 	require.NotContains(t, indexes(1), uint64(4*leap+1))
 
 	r.SkippedNonces = 1
-	require.Subset(t, indexes(1), []uint64{4*leap + 1, (maxLeaps+1)*leap + 1})
-	require.Less(t, len(indexes(1)), (maxLeaps+3)*skipGap)
+	require.Subset(t, indexes(1), []uint64{4*leap + 1, (maxRestoresSearched+1)*leap + 1})
+	require.Less(t, len(indexes(1)), (maxRestoresSearched+3)*skipGap)
 	require.Contains(t, indexes(4*leap+3000), uint64(5*leap+3000), "a later restore continued behind the keys that were found")
 }

@@ -19,8 +19,8 @@ const (
 	// those keys can have long gaps: if a pod was deleted before its deposits were made, all the keys that it requested are
 	// left without a deposit.
 	skipGap = 2048
-	// maxLeaps is how many restores in a row the search looks beyond, while skipped nonces suggest that keys are missing.
-	maxLeaps = 8
+	// maxRestoresSearched is how many restores in a row the search looks beyond, while skipped nonces suggest that keys are missing.
+	maxRestoresSearched = 8
 	// lastUsualStart is the highest key index that usualStarts suggests as the start of a range.
 	lastUsualStart = 1_000_000
 )
@@ -61,7 +61,7 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	// indexes without a deposit.
 	plan := []indexRange{{0, min(end, max(r.GetFirstIndex(), found)+skipGap)}, {r.GetNextIndex(), end}}
 	for _, hole := range slices.Concat(holes, gapsOf(r)) {
-		plan = without(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
+		plan = subtractRange(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
 	}
 	plan = append(plan, earlierRestores(r, found)...)
 	if r.GetOpen() && fsm.UnexplainedNonces(r) > 0 {
@@ -97,7 +97,7 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 func unknownRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	for _, space := range append(gapsOf(r), indexRange{r.GetFirstIndex(), fsm.FirstOfferedIndex}) {
 		beyond := max(found, space.from) - space.from
-		for n := range uint64(maxLeaps + 1) {
+		for n := range uint64(maxRestoresSearched + 1) {
 			from := space.from + (beyond/fsm.IndexLeap+n)*fsm.IndexLeap
 			ranges = append(ranges, indexRange{from, min(from+beyond%fsm.IndexLeap+skipGap, space.to)})
 		}
@@ -128,14 +128,14 @@ func holesOf(view *fsm.View) (holes []indexRange) {
 	return holes
 }
 
-func without(ranges []indexRange, hole indexRange) (rest []indexRange) {
+func subtractRange(ranges []indexRange, hole indexRange) (remaining []indexRange) {
 	if hole.from >= hole.to {
 		return ranges
 	}
 	for _, r := range ranges {
-		rest = append(rest, indexRange{r.from, min(r.to, hole.from)}, indexRange{max(r.from, hole.to), r.to})
+		remaining = append(remaining, indexRange{r.from, min(r.to, hole.from)}, indexRange{max(r.from, hole.to), r.to})
 	}
-	return slices.DeleteFunc(rest, func(r indexRange) bool { return r.from >= r.to })
+	return slices.DeleteFunc(remaining, func(r indexRange) bool { return r.from >= r.to })
 }
 
 // nextIndexes returns the lowest indexes in the ranges that are not below first. It returns at most limit indexes.
@@ -153,26 +153,26 @@ func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 
 // needsWideSearch reports whether the search must also try distant key indexes, which means deriving thousands of keys. That
 // is unnecessary if the cluster already knows the key of every deposit on the chain, as on a development chain.
-func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
+func (it *depositIteration) needsWideSearch(view *fsm.View) (bool, error) {
 	continuesBackup := view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0
-	if p.cfg.shortSearch || continuesBackup {
+	if it.cfg.shortSearch || continuesBackup {
 		return false, nil // After a restore, the missing keys directly follow the keys in the backup.
 	}
-	if p.index.SeesGenesis() {
+	if it.index.SeesGenesis() {
 		return true, nil // No event shows how many genesis validators there are.
 	}
-	return p.hasUnknownDeposits(view)
+	return it.hasUnknownDeposits(view)
 }
 
-func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
-	unknown := p.index.Status().Events
-	if unknown > wideGap || p.index.Anchor() > 0 {
+func (it *depositIteration) hasUnknownDeposits(view *fsm.View) (bool, error) {
+	unknown := it.index.Status().Events
+	if unknown > wideGap || it.index.Anchor() > 0 {
 		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, or the local
 		// copy of the events lacks the oldest ones.
 		return true, nil
 	}
 	for k := range view.Keys(nil) {
-		events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))
+		events, err := it.index.Seen(validator.PublicKey(k.GetPubkey()))
 		if err != nil {
 			return false, err
 		}

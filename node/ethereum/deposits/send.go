@@ -29,15 +29,15 @@ import (
 // outgoing is a signed transaction from the replicated state that the execution client does not
 // have yet.
 type outgoing struct {
-	of      transaction
+	tx      transaction
 	attempt *fsmpb.Attempt
 }
 
 // send submits the signed transactions that the execution client does not have, ordered by nonce.
 // It takes them only from the applied state. Sending them late or repeatedly is therefore harmless,
 // because the chain executes only one transaction per nonce.
-func (p *pass) send(ctx context.Context) error {
-	out := p.outgoing()
+func (it *depositIteration) send(ctx context.Context) error {
+	out := it.outgoingTransactions()
 	calls := make([]rpc.BatchElem, len(out))
 	raw := make([][]byte, len(out))
 	for i, o := range out {
@@ -45,40 +45,40 @@ func (p *pass) send(ctx context.Context) error {
 		calls[i] = chain.SendTransaction(raw[i])
 	}
 	began := time.Now()
-	if err := p.client.Batch(ctx, calls); err != nil {
+	if err := it.client.Batch(ctx, calls); err != nil {
 		return err
 	}
 
-	p.clients.SendToOthers(ctx, raw)
+	it.clients.SendToOthers(ctx, raw)
 	var found []*fsmpb.Observation
 	var taken []handledDeposit
 	for i, o := range out {
-		// A rejected transaction is not sent again before the next pass.
-		p.skipSend[common.Hash(o.attempt.GetTxHash())] = true
+		// A rejected transaction is not sent again before the next iteration.
+		it.skipSend[common.Hash(o.attempt.GetTxHash())] = true
 		switch err := calls[i].Error; {
-		case err == nil || isKnown(err):
-			if d, ok := o.of.(*fsmpb.Deposit); ok {
-				found = append(found, sent(d.GetPubkey(), o.attempt))
+		case err == nil || isKnownTxError(err):
+			if d, ok := o.tx.(*fsmpb.Deposit); ok {
+				found = append(found, sentObservation(d.GetPubkey(), o.attempt))
 				taken = append(taken, handledDeposit{pubkey: d.GetPubkey(), attempt: o.attempt})
 			}
-		case !isUsedNonce(err):
-			p.addReason(waiting.For(waiting.SendRefused,
+		case !isUsedNonceError(err):
+			it.addReason(waiting.For(waiting.SendRefused,
 				"execution client %s rejected %s (nonce %d): %v",
-				p.client.URL, describe(o.of), o.attempt.GetNonce(), err))
+				it.client.URL, describeTransaction(o.tx), o.attempt.GetNonce(), err))
 		}
 	}
-	p.logRequests(ctx, "deposit sent", trace.SpanKindClient, began, taken)
+	it.logRequests(ctx, "deposit sent", trace.SpanKindClient, began, taken)
 	reachSent(found)
-	return p.observe(ctx, found)
+	return it.observe(ctx, found)
 }
 
-// outgoing returns the newest attempt of every pending transaction, except those in skipSend.
-func (p *pass) outgoing() []outgoing {
+// outgoingTransactions returns the newest attempt of every pending transaction, except those in skipSend.
+func (it *depositIteration) outgoingTransactions() []outgoing {
 	var out []outgoing
-	for _, d := range pendingTransactions(p.session.View()) {
+	for _, d := range pendingTransactions(it.session.View()) {
 		attempt := d.GetAttempts()[len(d.GetAttempts())-1]
-		if p.onChain(d) && !p.skipSend[common.Hash(attempt.GetTxHash())] {
-			out = append(out, outgoing{of: d, attempt: attempt})
+		if it.isForThisChain(d) && !it.skipSend[common.Hash(attempt.GetTxHash())] {
+			out = append(out, outgoing{tx: d, attempt: attempt})
 		}
 	}
 	slices.SortFunc(out, func(a, b outgoing) int {
@@ -90,13 +90,13 @@ func (p *pass) outgoing() []outgoing {
 // Execution clients word their errors differently. These lists affect only the reported status,
 // never what is signed or sent.
 var (
-	knownWords = []string{
+	knownTxMessages = []string{
 		"already known",
 		"alreadyknown",
 		"known transaction",
 		"already imported",
 	}
-	usedNonceWords = []string{
+	usedNonceMessages = []string{
 		"nonce too low",
 		"nonce is too low",
 		"oldnonce",
@@ -104,9 +104,9 @@ var (
 	}
 )
 
-func isKnown(err error) bool { return containsAny(err, knownWords) }
+func isKnownTxError(err error) bool { return containsAny(err, knownTxMessages) }
 
-func isUsedNonce(err error) bool { return containsAny(err, usedNonceWords) }
+func isUsedNonceError(err error) bool { return containsAny(err, usedNonceMessages) }
 
 func containsAny(err error, words []string) bool {
 	text := strings.ToLower(err.Error())

@@ -33,21 +33,21 @@ func (c Config) DepositSettings() string {
 }
 
 // checkSettings returns why the configuration does not allow deposits, nil if it does.
-func (p *pass) checkSettings(view *fsm.View) *waiting.Reason {
-	if w := p.compareSettings(view); w != nil {
+func (it *depositIteration) checkSettings(view *fsm.View) *waiting.Reason {
+	if w := it.compareSettings(view); w != nil {
 		return w
 	}
-	if !p.searched(view, p.chain.Genesis) {
+	if !it.isSeedSearched(view, it.chain.Genesis) {
 		// The search for existing deposits of the seed's keys is not finished. searchSeed reports that wait itself.
 		return nil
 	}
-	return p.checkEarlierDeposits()
+	return it.checkEarlierDeposits()
 }
 
 // compareSettings returns a reason to wait if another member's deposit settings differ from the leader's. Only an operator
 // can know which settings are right. Members without settings are ignored, because they make no deposits.
-func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
-	ours := p.cfg.DepositSettings()
+func (it *depositIteration) compareSettings(view *fsm.View) *waiting.Reason {
+	ours := it.cfg.DepositSettings()
 	self := view.Meta().GetSessionNode()
 	var others []string
 	for m := range view.Members() {
@@ -55,7 +55,7 @@ func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
 		if m.GetNodeId() == self || m.GetDepositSettings() == "" || m.GetDepositSettings() == ours {
 			continue
 		}
-		theirs, here := difference(m.GetDepositSettings(), ours)
+		theirs, here := settingsDifference(m.GetDepositSettings(), ours)
 		others = append(others, fmt.Sprintf("%s has %q, the leader has %q", m.GetNodeId(), theirs, here))
 	}
 	if len(others) == 0 {
@@ -66,25 +66,25 @@ func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
 		strings.Join(others, "; "), self)
 }
 
-// difference returns the words that are in only one of the texts.
-func difference(a, b string) (onlyA, onlyB string) {
-	without := func(text, other string) string {
+// settingsDifference returns the words that are in only one of the texts.
+func settingsDifference(a, b string) (onlyA, onlyB string) {
+	subtract := func(text, other string) string {
 		words := strings.Fields(other)
 		return strings.Join(slices.DeleteFunc(strings.Fields(text), func(word string) bool { return slices.Contains(words, word) }), " ")
 	}
-	return without(a, b), without(b, a)
+	return subtract(a, b), subtract(b, a)
 }
 
 // checkEarlierDeposits holds back new deposits if the contract received any before --deposit-start-block. The deposit index
 // does not cover those earlier deposits. If one of them was for a key of our seed, the cluster would pay for that key again,
 // and only an operator can rule that out. While the index is incomplete, the function returns nil, because nothing is signed
 // then anyway.
-func (p *pass) checkEarlierDeposits() *waiting.Reason {
-	cfg := p.cfg
-	if !p.indexed || cfg.StartBlock == 0 || cfg.UnusedBefore {
+func (it *depositIteration) checkEarlierDeposits() *waiting.Reason {
+	cfg := it.cfg
+	if !it.indexed || cfg.StartBlock == 0 || cfg.UnusedBefore {
 		return nil
 	}
-	switch deposits, known := p.index.Before(); {
+	switch deposits, known := it.index.Before(); {
 	case !known:
 		return waiting.For(waiting.IndexingEvents, "indexing deposits again from block %d", cfg.StartBlock)
 	case deposits > 0:

@@ -64,7 +64,7 @@ func TestNothingIsSignedWhileSettingsDiffer(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.Ask("a", 1)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Empty(t, s.Status(), s.Detail())
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])
 

@@ -32,7 +32,7 @@ import (
 //   - Each validator key is derived from the seed again, and must match the public key in the
 //     state.
 //   - The funding account's signer is not trusted. Its answer must be the requested transaction,
-//     signed by that account ([pass.attempt]).
+//     signed by that account ([depositIteration.signTransaction]).
 
 // payment is a transaction that is not signed yet.
 type payment struct {
@@ -46,66 +46,66 @@ type payment struct {
 
 // sign checks the oldest planned deposits and signs a transaction for each, using the account's
 // next nonces. It commits the signed bytes to the Raft log, but does not send them.
-func (p *pass) sign(ctx context.Context) error {
-	if p.cfg.Off {
+func (it *depositIteration) sign(ctx context.Context) error {
+	if it.cfg.Off {
 		return nil
 	}
-	view := p.session.View()
-	keys, err := p.chooseKeys(ctx, view)
+	view := it.session.View()
+	keys, err := it.chooseKeys(ctx, view)
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	fees, w := feesNow(p.chain, p.cfg.MaxFeeWei)
+	fees, w := feesNow(it.chain, it.cfg.MaxFeeWei)
 	if w != nil {
 		return w
 	}
-	keys, err = p.affordable(keys, fees)
+	keys, err = it.affordableKeys(keys, fees)
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	payments, err := p.prepare(ctx, keys)
+	payments, err := it.preparePayments(ctx, keys)
 	if err != nil {
 		return err
 	}
-	if retired, err := p.retireCanceled(ctx, view, payments); retired || err != nil {
-		return err // The next pass chooses other keys.
+	if retired, err := it.retireCanceled(ctx, view, payments); retired || err != nil {
+		return err // The next iteration chooses other keys.
 	}
-	payments, err = p.simulate(ctx, payments)
+	payments, err = it.simulate(ctx, payments)
 	if err != nil || len(payments) == 0 {
 		return err
 	}
-	if err := p.index.CheckBeacon(ctx, p.client); err != nil {
+	if err := it.index.CheckBeacon(ctx, it.client); err != nil {
 		return err
 	}
 	failpoint.Reach(PointChecked)
 	began := time.Now()
-	signed, err := p.signAll(ctx, payments, p.account(view).GetNextNonce(), fees)
+	signed, err := it.signAll(ctx, payments, it.account(view).GetNextNonce(), fees)
 	if err != nil {
 		return err
 	}
 	failpoint.Reach(PointSigned)
-	address := p.cfg.Funding.Address()
-	_, err = p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SignDeposits{
-		ChainId:  p.cfg.Network.ChainID,
+	address := it.cfg.Funding.Address()
+	_, err = it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SignDeposits{
+		ChainId:  it.cfg.Network.ChainID,
 		Account:  address[:],
 		Deposits: signed,
 	}))
 	if errors.Is(err, fsm.Refused(fsm.NotPlanned)) {
-		return nil // A request was withdrawn in the meantime. The next pass chooses the keys again.
+		return nil // A request was withdrawn in the meantime. The next iteration chooses the keys again.
 	}
 	if err != nil {
 		return fmt.Errorf("log %d signed deposits: %w", len(signed), err)
 	}
 	failpoint.Reach(PointLogged)
-	p.log.Info("deposits signed", "deposits", len(signed), "nonce", signed[0].GetAttempt().GetNonce())
-	p.logRequests(ctx, "deposit signed", trace.SpanKindInternal, began, handledDeposits(signed))
+	it.log.Info("deposits signed", "deposits", len(signed), "nonce", signed[0].GetAttempt().GetNonce())
+	it.logRequests(ctx, "deposit signed", trace.SpanKindInternal, began, handledDeposits(signed))
 	return nil
 }
 
 // retireCanceled retires the keys whose lost deposits had other withdrawal credentials or another
 // amount than they would get now, and reports whether there were any. That happens when the
 // servers' flags have changed. The state machine retires such keys of named pools by itself.
-func (p *pass) retireCanceled(
+func (it *depositIteration) retireCanceled(
 	ctx context.Context,
 	view *fsm.View,
 	payments []payment,
@@ -116,11 +116,11 @@ func (p *pass) retireCanceled(
 		if !fsm.WasSignedOtherwise(deposit, pay.data.Credentials[:], pay.data.AmountGwei) {
 			continue
 		}
-		if _, err := p.session.Propose(ctx, view.RetireCanceled(pubkey)); err != nil {
+		if _, err := it.session.Propose(ctx, view.RetireCanceled(pubkey)); err != nil {
 			return retired, fmt.Errorf("retire key %s, whose lost deposit had other settings: %w",
 				pay.data.PublicKey, err)
 		}
-		p.log.Warn("key retired: its lost deposit had other settings",
+		it.log.Warn("key retired: its lost deposit had other settings",
 			"pubkey", pay.data.PublicKey.String())
 		retired = true
 	}
@@ -135,9 +135,9 @@ func handledDeposits(signed []*fsmpb.SignedDeposit) []handledDeposit {
 	return list
 }
 
-// prepare creates and verifies the deposit data.
-func (p *pass) prepare(ctx context.Context, planned []*fsmpb.Key) ([]payment, error) {
-	seed, err := p.seed(ctx)
+// preparePayments creates and verifies the deposit data.
+func (it *depositIteration) preparePayments(ctx context.Context, planned []*fsmpb.Key) ([]payment, error) {
+	seed, err := it.seed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -145,14 +145,14 @@ func (p *pass) prepare(ctx context.Context, planned []*fsmpb.Key) ([]payment, er
 	payments := make([]payment, len(planned))
 	err = keys.OnAllCores(ctx, len(planned), func(i int) error {
 		var err error
-		payments[i], err = p.payment(seed, planned[i])
+		payments[i], err = it.newPayment(seed, planned[i])
 		return err
 	})
 	return payments, err
 }
 
-func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
-	cfg := p.cfg
+func (it *depositIteration) newPayment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
+	cfg := it.cfg
 	secret, err := seed.SigningKey(key.GetIndex())
 	if err != nil {
 		return payment{}, fmt.Errorf("derive key %d: %w", key.GetIndex(), err)
@@ -168,10 +168,10 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 	if err != nil {
 		return payment{}, err
 	}
-	if t := p.session.View().TermsOf(key); t != nil {
+	if t := it.session.View().TermsOf(key); t != nil {
 		credentials = validator.Credentials(t.GetCredentials())
 	}
-	amount := p.amountOf(key)
+	amount := it.amountOf(key)
 	data, err := validator.NewDepositData(secret, credentials, amount, cfg.Network.ForkVersion)
 	if err != nil {
 		return payment{}, fmt.Errorf("create deposit data: %w", err)
@@ -188,7 +188,7 @@ func (p *pass) payment(seed *validator.Seed, key *fsmpb.Key) (payment, error) {
 }
 
 // signAll signs the payments with consecutive nonces, up to the size limit of a command.
-func (p *pass) signAll(
+func (it *depositIteration) signAll(
 	ctx context.Context,
 	payments []payment,
 	nonce uint64,
@@ -198,9 +198,9 @@ func (p *pass) signAll(
 	var signed []*fsmpb.SignedDeposit
 	size := 0
 	for _, pay := range payments {
-		attempt, err := p.attempt(ctx, pay, nonce+uint64(len(signed)), fees)
+		attempt, err := it.signTransaction(ctx, pay, nonce+uint64(len(signed)), fees)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) && len(signed) > 0 {
-			p.addReason(w) // The deposits that were signed before the failure are still committed.
+			it.addReason(w) // The deposits that were signed before the failure are still committed.
 			break
 		}
 		if err != nil {
@@ -221,14 +221,14 @@ func (p *pass) signAll(
 	return signed, nil
 }
 
-// attempt signs one transaction and verifies the signer's result.
-func (p *pass) attempt(
+// signTransaction signs one transaction and verifies the signer's result.
+func (it *depositIteration) signTransaction(
 	ctx context.Context,
 	pay payment,
 	nonce uint64,
 	fees fees,
 ) (*fsmpb.Attempt, error) {
-	cfg := p.cfg
+	cfg := it.cfg
 	chainID := new(big.Int).SetUint64(cfg.Network.ChainID)
 	tx := types.NewTx(&types.DynamicFeeTx{
 		ChainID:   chainID,
@@ -263,8 +263,8 @@ func (p *pass) attempt(
 		Raw:        raw,
 		FeeCapWei:  fees.capWei.Uint64(),
 		TipWei:     fees.tipWei.Uint64(),
-		HeadBlock:  uint64(p.chain.Head.Number),
-		FinalBlock: p.chain.Final,
+		HeadBlock:  uint64(it.chain.Head.Number),
+		FinalBlock: it.chain.Final,
 	}, nil
 }
 

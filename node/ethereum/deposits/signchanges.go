@@ -43,13 +43,13 @@ func changesIn(view *fsm.View, state fsmpb.StakeChange_State) (list []*fsmpb.Sta
 }
 
 // expireChanges records a failure for each stake change that was not signed in time.
-func (p *pass) expireChanges(ctx context.Context) error {
-	for _, s := range changesIn(p.view, fsmpb.StakeChange_STATE_PLANNED) {
-		if p.view.Meta().GetClusterTimeMs() < s.GetPlannedAtMs()+plannedForMS {
+func (it *depositIteration) expireChanges(ctx context.Context) error {
+	for _, s := range changesIn(it.view, fsmpb.StakeChange_STATE_PLANNED) {
+		if it.view.Meta().GetClusterTimeMs() < s.GetPlannedAtMs()+plannedForMS {
 			break
 		}
-		cause := cmp.Or(p.view.DepositStatus().GetDetail(), "earlier transactions may be stuck")
-		if err := p.failChange(ctx, s, "not signed within 10 minutes: "+cause); err != nil {
+		cause := cmp.Or(it.view.DepositStatus().GetDetail(), "earlier transactions may be stuck")
+		if err := it.failChange(ctx, s, "not signed within 10 minutes: "+cause); err != nil {
 			return err
 		}
 	}
@@ -58,18 +58,18 @@ func (p *pass) expireChanges(ctx context.Context) error {
 
 // signChanges signs planned stake changes and commits them to the Raft log. It does not send them. A change that cannot be
 // paid now fails instead of waiting, because an operator is waiting for the result and can repeat the change.
-func (p *pass) signChanges(ctx context.Context) error {
-	view := p.session.View()
+func (it *depositIteration) signChanges(ctx context.Context) error {
+	view := it.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
-	if len(planned) == 0 || p.accountInDoubt(view) ||
-		cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.checkForks(view), p.compareSettings(view)) != nil {
+	if len(planned) == 0 || it.isNonceUnsafe(view) ||
+		cmp.Or(it.checkHealth(), it.checkNonces(), it.stoppedReason(view), it.checkForks(view), it.compareSettings(view)) != nil {
 		return nil //nolint:nilerr // chooseKeys adds the reason
 	}
 	for _, s := range planned {
-		if isRequest(s) && p.requestsInFlight() >= maxRequestsInFlight {
+		if isRequest(s) && it.requestsInFlight() >= maxRequestsInFlight {
 			continue
 		}
-		if err := p.signChange(ctx, s); err != nil {
+		if err := it.signChange(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -80,24 +80,24 @@ func isRequest(s *fsmpb.StakeChange) bool {
 	return s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP
 }
 
-func (p *pass) requestsInFlight() (n int) {
-	for _, s := range changesIn(p.session.View(), fsmpb.StakeChange_STATE_PENDING) {
-		if isRequest(s) && p.ours(s) && s.GetAttempts()[0].GetNonce() >= p.chain.latest {
+func (it *depositIteration) requestsInFlight() (n int) {
+	for _, s := range changesIn(it.session.View(), fsmpb.StakeChange_STATE_PENDING) {
+		if isRequest(s) && it.isOwnTransaction(s) && s.GetAttempts()[0].GetNonce() >= it.chain.latest {
 			n++
 		}
 	}
 	return n
 }
 
-func (p *pass) signChange(ctx context.Context, s *fsmpb.StakeChange) error {
-	attempt, err := p.attemptChange(ctx, s)
+func (it *depositIteration) signChange(ctx context.Context, s *fsmpb.StakeChange) error {
+	attempt, err := it.attemptChange(ctx, s)
 	if err != nil {
-		return p.failChange(ctx, s, "not signed: "+err.Error())
+		return it.failChange(ctx, s, "not signed: "+err.Error())
 	}
-	if _, err := p.session.Propose(ctx, signedChange(s, attempt)); err != nil {
-		return fmt.Errorf("log %s: %w", describe(s), err)
+	if _, err := it.session.Propose(ctx, signedChange(s, attempt)); err != nil {
+		return fmt.Errorf("log %s: %w", describeTransaction(s), err)
 	}
-	p.log.Info("stake change signed", "id", s.GetId(), "nonce", attempt.GetNonce())
+	it.log.Info("stake change signed", "id", s.GetId(), "nonce", attempt.GetNonce())
 	return nil
 }
 
@@ -106,63 +106,63 @@ func signedChange(s *fsmpb.StakeChange, a *fsmpb.Attempt) *fsmpb.Command {
 }
 
 // attemptChange checks the limits and the balance, simulates the transaction, and signs it with the account's next nonce.
-func (p *pass) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.Attempt, error) {
-	view := p.session.View()
-	if err := p.checkChange(view, s); err != nil {
+func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.Attempt, error) {
+	view := it.session.View()
+	if err := it.checkChange(view, s); err != nil {
 		return nil, err
 	}
-	fees, w := feesNow(p.chain, p.cfg.MaxFeeWei)
+	fees, w := feesNow(it.chain, it.cfg.MaxFeeWei)
 	if w != nil {
 		return nil, w
 	}
-	call, err := stake.NewCall(ctx, p.client, p.cfg.Network, s.GetOperation(), validator.Credentials(s.GetCredentials()))
+	call, err := stake.NewCall(ctx, it.client, it.cfg.Network, s.GetOperation(), validator.Credentials(s.GetCredentials()))
 	if err != nil {
 		return nil, err
 	}
-	need, err := p.reserved(view)
+	need, err := it.reservedWei(view)
 	if err != nil {
 		return nil, err
 	}
 	need.Add(need, call.Wei).Add(need, new(big.Int).Mul(fees.capWei, big.NewInt(stake.GasLimit)))
-	if need.Cmp(p.chain.balance) > 0 {
+	if need.Cmp(it.chain.balance) > 0 {
 		return nil, fmt.Errorf("funding account %s has %s ETH and needs %s ETH: add ETH",
-			p.cfg.Funding.Address(), format.ETH(p.chain.balance), format.ETH(need))
+			it.cfg.Funding.Address(), format.ETH(it.chain.balance), format.ETH(need))
 	}
-	pay := payment{name: describe(s), to: call.To, gas: stake.GasLimit, input: call.Input, wei: call.Wei}
+	pay := payment{name: describeTransaction(s), to: call.To, gas: stake.GasLimit, input: call.Input, wei: call.Wei}
 	var gas quantity
-	if err := p.client.All(ctx, estimate(p.cfg, pay, &gas)); err != nil {
+	if err := it.client.All(ctx, estimateGasCall(it.cfg, pay, &gas)); err != nil {
 		return nil, fmt.Errorf("simulate the transaction: %w", err)
 	}
 	if gas > stake.GasLimit {
 		return nil, fmt.Errorf("the transaction needs %d gas, expected at most %d", uint64(gas), stake.GasLimit)
 	}
-	return p.attempt(ctx, pay, p.account(view).GetNextNonce(), fees)
+	return it.signTransaction(ctx, pay, it.account(view).GetNextNonce(), fees)
 }
 
 // checkChange checks a stake change against this leader's settings. The settings that limit deposits also limit top-ups.
-func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
-	if !p.ours(s) {
+func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
+	if !it.isOwnTransaction(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
 	}
 	// Check the validator that receives the stake. In a consolidation, that is the target validator. The withdrawal
 	// credentials stored in s can be used for the target too, because source and target have the same owner.
-	if _, err := p.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
+	if _, err := it.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
 		return err
 	}
 	if s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return nil
 	}
-	if p.cfg.Off {
+	if it.cfg.Off {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
-	counts := p.inDeposits(s.GetOperation().GetAmountGwei())
-	if left, _ := p.dailyLimit(view); counts > left {
+	counts := it.toDepositCount(s.GetOperation().GetAmountGwei())
+	if left, _ := it.depositsLeftToday(view); counts > left {
 		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later",
-			format.Plural(counts, "deposit"), p.cfg.MaxPerDay, left)
+			format.Plural(counts, "deposit"), it.cfg.MaxPerDay, left)
 	}
 	return nil
 }
 
-func (p *pass) failChange(ctx context.Context, s *fsmpb.StakeChange, reason string) error {
-	return p.finishChange(ctx, s, &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_FAILED, Reason: reason})
+func (it *depositIteration) failChange(ctx context.Context, s *fsmpb.StakeChange, reason string) error {
+	return it.finishChange(ctx, s, &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_FAILED, Reason: reason})
 }

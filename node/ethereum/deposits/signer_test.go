@@ -77,7 +77,7 @@ func TestWrongSignatureIsNotUsed(t *testing.T) {
 			url := chaintest.ServeSigner(t, &chaintest.Signer{Answer: answer})
 			s := newScene(t, chain, 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
 			s.Ask("a", 2)
-			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(waiting.SignerRefused), s.Status(), s.Detail())
 			require.Equal(t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 2}, s.States())
 			require.Zero(t, s.Count())

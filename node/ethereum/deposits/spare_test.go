@@ -32,7 +32,7 @@ func TestSpareKeys(t *testing.T) {
 	})
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.spares(0, 2, 1)
 	s.runUntilStable(d, leader)
 	s.spares(3, 0, 0)
@@ -93,14 +93,14 @@ func TestNoSpareKeys(t *testing.T) {
 		cfg.SpareKeys = 2
 		cfg.InFlight = 1
 	})
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	s.spares(0, 1, 1)
 	s.cfg.Off = true
 	s.runUntilStable(s.controller(), s.Begin())
 	s.spares(1, 0, 0)
 	require.Empty(t, s.Status())
 	s.cfg = Config{SpareKeys: 2}
-	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+	require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 	require.Zero(t, s.Machine.View().DepositStatus().GetSpareKeys())
 }
 

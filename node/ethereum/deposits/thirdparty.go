@@ -20,39 +20,39 @@ import (
 )
 
 const (
-	// scanPass is the number of keys to look up in the index per pass.
-	scanPass = 20_000
-	// maxFindings limits how many third-party deposits are kept in memory.
-	maxFindings = 10_000
-	// updatePass is how many third-party deposits are checked with the execution client in one pass.
-	updatePass = 64
+	// scanPerIteration is the number of keys to look up in the index per iteration.
+	scanPerIteration = 20_000
+	// maxThirdPartyDeposits limits how many third-party deposits are kept in memory.
+	maxThirdPartyDeposits = 10_000
+	// updatePerIteration is how many third-party deposits are checked with the execution client in one iteration.
+	updatePerIteration = 64
 )
 
-// finding is a third-party deposit that was found for one of the cluster's keys.
-type finding struct {
+// thirdPartyDeposit is a deposit for one of the cluster's keys that the cluster did not make.
+type thirdPartyDeposit struct {
 	depositindex.Place
 
-	key     validator.PublicKey
-	checked bool // checked is set once the signature was checked. Until then, the field secret has no meaning.
-	secret  bool // secret is set if the deposit was signed with the validator's secret key. A top-up needs no such signature.
-	final   bool
+	key           validator.PublicKey
+	checked       bool // checked is set once the signature was checked. Until then, the field signedWithKey has no meaning.
+	signedWithKey bool // signedWithKey is set if the deposit was signed with the validator's secret key. A top-up needs no such signature.
+	final         bool
 }
 
 // thirdPartySearch is the search for third-party deposits. Each leader looks up all keys once,
 // and then only those with new events.
 type thirdPartySearch struct {
-	next  []byte // next is the public key at which the scan of all keys continues.
-	swept bool
-	again map[validator.PublicKey]bool // again has the keys to look up again because they have new events.
-	found map[depositindex.Event]*finding
+	next       []byte // next is the public key at which the scan of all keys continues.
+	scannedAll bool
+	toRecheck  map[validator.PublicKey]bool // toRecheck has the keys to look up again because they have new events.
+	found      map[depositindex.Event]*thirdPartyDeposit
 }
 
-// recheck adds a key to look up in this pass.
+// recheck adds a key to look up in this iteration.
 func (s *thirdPartySearch) recheck(key validator.PublicKey) {
-	if s.again == nil {
-		s.again = make(map[validator.PublicKey]bool)
+	if s.toRecheck == nil {
+		s.toRecheck = make(map[validator.PublicKey]bool)
 	}
-	s.again[key] = true
+	s.toRecheck[key] = true
 }
 
 // addIndexed schedules a lookup of the keys that have new events. overflow means that there were too many such keys to list,
@@ -60,7 +60,7 @@ func (s *thirdPartySearch) recheck(key validator.PublicKey) {
 func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool) {
 	if overflow {
 		s.next = nil
-		s.swept = false
+		s.scannedAll = false
 	}
 	for _, key := range added {
 		s.recheck(key)
@@ -70,35 +70,35 @@ func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool
 // findThirdParty searches for third-party deposits for the cluster's keys, which can reveal that another party uses the same
 // seed. It checks keys in every state. It skips imported keys and keys that an external party pays for, because their owners
 // may add to the stake.
-func (p *pass) findThirdParty(ctx context.Context) error {
-	s := &p.thirdParty
-	added, overflow := p.index.Drain()
+func (it *depositIteration) findThirdParty(ctx context.Context) error {
+	s := &it.thirdParty
+	added, overflow := it.index.Drain()
 	// Read the state after the events. That way, if an event comes from one of this cluster's own deposits, the state already
 	// has that deposit.
-	view := p.session.View()
-	if !p.searched(view, p.chain.Genesis) {
+	view := it.session.View()
+	if !it.isSeedSearched(view, it.chain.Genesis) {
 		// Discard the findings until searchSeed has adopted the deposits from any earlier use of this seed. Before that, those
 		// deposits would be mistaken for third-party deposits.
-		p.thirdParty = thirdPartySearch{}
+		it.thirdParty = thirdPartySearch{}
 		return nil
 	}
 	s.addIndexed(added, overflow)
-	for key := range s.again {
-		if err := p.findDeposits(view, view.Key(key[:])); err != nil {
+	for key := range s.toRecheck {
+		if err := it.findDeposits(view, view.Key(key[:])); err != nil {
 			return err
 		}
 	}
-	s.again = nil
-	if err := p.scanKeys(view, scanPass); err != nil {
+	s.toRecheck = nil
+	if err := it.scanKeys(view, scanPerIteration); err != nil {
 		return err
 	}
-	return p.updateFindings(ctx, view)
+	return it.updateThirdPartyDeposits(ctx, view)
 }
 
 // scanKeys continues the scan of all keys. It looks up at most limit keys per call.
-func (p *pass) scanKeys(view *fsm.View, limit int) error {
-	s := &p.thirdParty
-	if s.swept {
+func (it *depositIteration) scanKeys(view *fsm.View, limit int) error {
+	s := &it.thirdParty
+	if s.scannedAll {
 		return nil
 	}
 	n := 0
@@ -107,34 +107,34 @@ func (p *pass) scanKeys(view *fsm.View, limit int) error {
 			s.next = k.GetPubkey()
 			return nil
 		}
-		if err := p.findDeposits(view, k); err != nil {
+		if err := it.findDeposits(view, k); err != nil {
 			return err
 		}
 		n++
 	}
 	s.next = nil
-	s.swept = true
+	s.scannedAll = true
 	return nil
 }
 
 // findDeposits looks up a key's events in the index, and remembers those that are third-party deposits.
-func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
+func (it *depositIteration) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	if k == nil || k.GetImported() || fsm.IsOfferedIndex(k) {
 		return nil
 	}
-	events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))
+	events, err := it.index.Seen(validator.PublicKey(k.GetPubkey()))
 	if err != nil {
 		return err
 	}
-	s := &p.thirdParty
+	s := &it.thirdParty
 	for _, event := range events {
-		if paidByUs(view, k, event.Place) || s.found[event] != nil || len(s.found) >= maxFindings {
+		if paidByUs(view, k, event.Place) || s.found[event] != nil || len(s.found) >= maxThirdPartyDeposits {
 			continue
 		}
 		if s.found == nil {
-			s.found = make(map[depositindex.Event]*finding)
+			s.found = make(map[depositindex.Event]*thirdPartyDeposit)
 		}
-		s.found[event] = &finding{Place: event.Place, key: event.Key}
+		s.found[event] = &thirdPartyDeposit{Place: event.Place, key: event.Key}
 	}
 	return nil
 }
@@ -152,88 +152,88 @@ func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 		view.IsStakeChange(k.GetPubkey(), tx[:])
 }
 
-// updateFindings reviews the third-party deposits that were found. It drops those that a reorg has removed, and checks and
+// updateThirdPartyDeposits reviews the third-party deposits that were found. It drops those that a reorg has removed, and checks and
 // logs the new ones.
-func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
-	var unchecked []*finding
+func (it *depositIteration) updateThirdPartyDeposits(ctx context.Context, view *fsm.View) error {
+	var unchecked []*thirdPartyDeposit
 	asked := 0
-	for event, f := range p.thirdParty.found {
+	for event, f := range it.thirdParty.found {
 		k := view.Key(f.key[:])
 		if k == nil || paidByUs(view, k, f.Place) {
-			delete(p.thirdParty.found, event)
+			delete(it.thirdParty.found, event)
 			continue
 		}
-		if !f.final && p.chain.IsFinal(f.BlockNumber) && asked < updatePass {
+		if !f.final && it.chain.IsFinal(f.BlockNumber) && asked < updatePerIteration {
 			asked++
-			reorged, err := p.isReorged(ctx, f.Place)
+			reorged, err := it.isReorged(ctx, f.Place)
 			if err != nil {
 				return err
 			}
 			if reorged {
-				delete(p.thirdParty.found, event)
+				delete(it.thirdParty.found, event)
 				continue
 			}
 			f.final = true
 		}
-		if !f.checked && len(unchecked) < updatePass {
+		if !f.checked && len(unchecked) < updatePerIteration {
 			unchecked = append(unchecked, f)
 		}
 	}
-	return p.checkSignatures(ctx, unchecked)
+	return it.checkSignatures(ctx, unchecked)
 }
 
 // checkSignatures determines whether each third-party deposit was signed with the validator's secret key. It reads the
 // events from the execution client, because the index has no signatures.
-func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error {
+func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*thirdPartyDeposit) error {
 	logs := make([]chain.Logs, len(unchecked))
 	calls := make([]rpc.BatchElem, len(unchecked))
 	for i, f := range unchecked {
-		calls[i] = p.getDeposits(f.BlockHash, &logs[i])
+		calls[i] = it.getDeposits(f.BlockHash, &logs[i])
 	}
-	if err := p.client.Batch(ctx, calls); err != nil {
+	if err := it.client.Batch(ctx, calls); err != nil {
 		return err
 	}
 	for i, f := range unchecked {
 		if calls[i].Error != nil && !f.final {
 			continue // A reorg may have replaced the deposit's block.
 		}
-		f.secret = slices.ContainsFunc(logs[i], p.signedDeposit(f))
+		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
 		// Retire the key if the third party front-ran the cluster's own deposit, although that deposit is already final.
 		// Earlier Keysteward versions marked a front-run deposit as final without retiring its key.
-		if d := p.session.View().Deposit(f.key[:]); f.secret && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
-			if err := p.retireFrontRun(ctx, d); err != nil {
+		if d := it.session.View().Deposit(f.key[:]); f.signedWithKey && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+			if err := it.retireFrontRun(ctx, d); err != nil {
 				return err
 			}
 		}
 		f.checked = true
-		p.log.Error("third-party deposit for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
-			"block", f.BlockNumber, "signed_with_the_secret", f.secret, "meaning", f.meaning())
+		it.log.Error("third-party deposit for a cluster key", "pubkey", f.key, "transaction", f.TxHash,
+			"block", f.BlockNumber, "signed_with_the_secret", f.signedWithKey, "meaning", f.explanation())
 	}
 	return nil
 }
 
 // signedDeposit returns a predicate for logs. A log matches if it has the transaction and public key of the third-party
 // deposit f, and its deposit signature is valid.
-func (p *pass) signedDeposit(f *finding) func(*types.Log) bool {
+func (it *depositIteration) signedDeposit(f *thirdPartyDeposit) func(*types.Log) bool {
 	return func(log *types.Log) bool {
 		if log.TxHash != f.TxHash {
 			return false
 		}
-		event, err := chain.ParseDepositEvent(log, p.cfg.Network.DepositContract)
-		return err == nil && event.PublicKey == f.key && event.Signed(p.cfg.Network.ForkVersion)
+		event, err := chain.ParseDepositEvent(log, it.cfg.Network.DepositContract)
+		return err == nil && event.PublicKey == f.key && event.Signed(it.cfg.Network.ForkVersion)
 	}
 }
 
-func (f *finding) code() waiting.Code {
-	if f.secret {
+func (f *thirdPartyDeposit) code() waiting.Code {
+	if f.signedWithKey {
 		return waiting.SeedUsedElsewhere
 	}
 	return waiting.PaidByOthers
 }
 
-// meaning explains to an operator what the third-party deposit means and what to do.
-func (f *finding) meaning() string {
-	if f.secret {
+// explanation explains to an operator what the third-party deposit means and what to do.
+func (f *thirdPartyDeposit) explanation() string {
+	if f.signedWithKey {
 		return "it is signed with the key's secret, so the same seed is in use elsewhere, or another party repeated a deposit of this cluster: " +
 			"stop the other cluster, or its validators are slashed (keysteward deposits verify lists all deposits)"
 	}
@@ -245,26 +245,26 @@ func (f *finding) meaning() string {
 // third-party deposit that was signed with the secret of one of the cluster's keys. checkSeedUse returns a reason to wait
 // until that deposit is final. Waiting longer would not help: by then the key is either retired, or has received the cluster's
 // deposit too.
-func (p *pass) checkSeedUse() *waiting.Reason {
-	for _, f := range p.findings() {
-		if f.secret && !f.final {
+func (it *depositIteration) checkSeedUse() *waiting.Reason {
+	for _, f := range it.thirdPartyDeposits() {
+		if f.signedWithKey && !f.final {
 			return waiting.For(waiting.SeedUsedElsewhere,
 				"third-party deposit for key %s of this cluster in transaction %s of block %d: %s; new deposits continue when that block is final",
-				f.key, f.TxHash, f.BlockNumber, f.meaning())
+				f.key, f.TxHash, f.BlockNumber, f.explanation())
 		}
 	}
 	return nil
 }
 
-// findings returns the third-party deposits whose signatures have been checked, oldest first.
-func (p *pass) findings() []*finding {
-	var list []*finding
-	for _, f := range p.thirdParty.found {
+// thirdPartyDeposits returns the third-party deposits whose signatures have been checked, oldest first.
+func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
+	var list []*thirdPartyDeposit
+	for _, f := range it.thirdParty.found {
 		if f.checked {
 			list = append(list, f)
 		}
 	}
-	slices.SortFunc(list, func(a, b *finding) int {
+	slices.SortFunc(list, func(a, b *thirdPartyDeposit) int {
 		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), bytes.Compare(a.key[:], b.key[:]), bytes.Compare(a.TxHash[:], b.TxHash[:]))
 	})
 	return list
@@ -273,14 +273,14 @@ func (p *pass) findings() []*finding {
 // reportThirdParty shows the third-party deposits to operators, in the metrics and as reasons in the deposit status. Any other
 // reason takes precedence, because deposits for unaffected keys continue. Third-party deposits for retired keys appear only in
 // the metrics.
-func (p *pass) reportThirdParty() {
-	view := p.session.View()
+func (it *depositIteration) reportThirdParty() {
+	view := it.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}
 	use := map[waiting.Code]map[validator.PublicKey]bool{
 		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
 	}
-	first := map[waiting.Code]*finding{}
-	for _, f := range p.findings() {
+	first := map[waiting.Code]*thirdPartyDeposit{}
+	for _, f := range it.thirdPartyDeposits() {
 		all[f.code()][f.key] = true
 		if view.Key(f.key[:]).GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 			continue
@@ -292,10 +292,10 @@ func (p *pass) reportThirdParty() {
 	}
 	for _, code := range []waiting.Code{waiting.SeedUsedElsewhere, waiting.PaidByOthers} {
 		if f := first[code]; f != nil {
-			p.addReason(waiting.For(code,
+			it.addReason(waiting.For(code,
 				"third-party deposits for %s of this cluster, the first for %s in transaction %s of block %d: %s; deposits for other keys continue",
-				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.meaning()))
+				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.explanation()))
 		}
 	}
-	p.metrics.setThirdParty(len(all[waiting.SeedUsedElsewhere]), len(all[waiting.PaidByOthers]))
+	it.metrics.setThirdParty(len(all[waiting.SeedUsedElsewhere]), len(all[waiting.PaidByOthers]))
 }

@@ -116,7 +116,7 @@ func TestDepositsWaitWhileTheSeedIsInUse(t *testing.T) {
 			start := s.Head().Hash()
 			s.deposited(0)
 			s.Ask("b", 1)
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 			require.Contains(t, s.Detail(), "new deposits continue when that block is final")
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])
@@ -151,12 +151,12 @@ func TestSameSeedInTwoClusters(t *testing.T) {
 		s.Ask("a", 1)
 		controllers[i] = s.controller()
 		leaders[i] = s.Begin()
-		require.NoError(t, controllers[i].pass(t.Context(), leaders[i]))
+		require.NoError(t, controllers[i].iterate(t.Context(), leaders[i]))
 	}
 	for range 3 {
 		c.Backend.Commit()
 		for i, s := range scenes {
-			require.NoError(t, controllers[i].pass(t.Context(), leaders[i]))
+			require.NoError(t, controllers[i].iterate(t.Context(), leaders[i]))
 			require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status(), s.Detail())
 			require.Contains(t, s.Detail(), "stop the other cluster")
 			requireFound(t, controllers[i], 1, 0)
@@ -219,7 +219,7 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 	})
 }
 
-// Several passes look up all keys, and again if the index had too many new events.
+// Several iterations look up all keys, and again if the index had too many new events.
 func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
@@ -228,11 +228,11 @@ func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	s.requirePaid(5)
-	require.True(t, d.thirdParty.swept)
+	require.True(t, d.thirdParty.scannedAll)
 	for index := range uint64(5) {
 		s.toppedUp(index)
 	}
-	p := &pass{Controller: d, session: leader, view: leader.View()}
+	p := &depositIteration{Controller: d, session: leader, view: leader.View()}
 	require.NoError(t, p.readChain(t.Context()))
 	require.NoError(t, p.readEvents(t.Context()))
 	added, overflow := d.index.Drain()
@@ -244,7 +244,7 @@ func TestSearchForThirdPartyDepositsContinues(t *testing.T) {
 		require.NoError(t, p.scanKeys(leader.View(), 2))
 	}
 	require.Len(t, d.thirdParty.found, 5)
-	require.True(t, d.thirdParty.swept)
+	require.True(t, d.thirdParty.scannedAll)
 
 	d.thirdParty.found = nil
 	d.thirdParty.addIndexed(nil, true)
@@ -259,13 +259,13 @@ func TestThirdPartyDepositInAReorgedBlock(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
-	p := &pass{Controller: d, session: leader, view: leader.View()}
+	p := &depositIteration{Controller: d, session: leader, view: leader.View()}
 	require.NoError(t, p.readChain(t.Context()))
-	f := &finding{Place: depositindex.Place{BlockNumber: 1 << 20, BlockHash: common.Hash{1}}}
-	require.NoError(t, p.checkSignatures(t.Context(), []*finding{f}))
+	f := &thirdPartyDeposit{Place: depositindex.Place{BlockNumber: 1 << 20, BlockHash: common.Hash{1}}}
+	require.NoError(t, p.checkSignatures(t.Context(), []*thirdPartyDeposit{f}))
 	require.False(t, f.checked)
 	f.final = true
-	require.NoError(t, p.checkSignatures(t.Context(), []*finding{f}))
+	require.NoError(t, p.checkSignatures(t.Context(), []*thirdPartyDeposit{f}))
 	require.True(t, f.checked)
 	require.Equal(t, waiting.PaidByOthers, f.code())
 }

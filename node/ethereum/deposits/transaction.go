@@ -40,7 +40,7 @@ func openTransactions(view *fsm.View) []transaction {
 	return list
 }
 
-func describe(t transaction) string {
+func describeTransaction(t transaction) string {
 	if s, ok := t.(*fsmpb.StakeChange); ok {
 		return "stake change " + s.GetId()
 	}
@@ -55,11 +55,11 @@ func gasLimitOf(t transaction) uint64 {
 	return gasLimit
 }
 
-func (p *pass) contractOf(t transaction) common.Address {
+func (it *depositIteration) contractOf(t transaction) common.Address {
 	if s, ok := t.(*fsmpb.StakeChange); ok {
-		return stake.Contract(p.cfg.Network, s.GetOperation())
+		return stake.Contract(it.cfg.Network, s.GetOperation())
 	}
-	return p.cfg.Network.DepositContract
+	return it.cfg.Network.DepositContract
 }
 
 // replacementOf returns the command that adds a replacement transaction to the replicated state.

@@ -33,13 +33,13 @@ func TestDepositsContinueWhenTheClientRecovers(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	s.Front.Hook(noForward, nil)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.ChainUnreachable), s.Status())
 	require.NotContains(t, s.Detail(), "access-key")
 	require.Zero(t, s.Nonce(s.address()))
 
 	applied := s.Machine.View().Meta().GetAppliedIndex()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, applied, s.Machine.View().Meta().GetAppliedIndex(), "the same status was reported twice")
 
 	s.Front.Hook(nil, nil)
@@ -95,7 +95,7 @@ func TestWrongChain(t *testing.T) {
 			if test.prepare != nil {
 				test.prepare(s)
 			}
-			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(test.code), s.Status(), s.Detail())
 			require.Contains(t, s.Detail(), test.detail)
 			states := s.States() // only planned if the seed was searched
@@ -114,7 +114,7 @@ func TestSeedIsUnavailable(t *testing.T) {
 			s := newScene(t, c, 1)
 			s.seeds.err = errors.Join(err)
 			s.Ask("a", 1)
-			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(want), s.Status())
 		})
 	}
@@ -127,7 +127,7 @@ func TestMissingSeedDoesNotHideAnUnreachableClient(t *testing.T) {
 	s.Caller = &fsmpb.Caller{Name: "leader"}
 	for want, answers := range map[waiting.Code]bool{waiting.SeedMissing: true, waiting.ChainUnreachable: false} {
 		s.Front.Hook(func([]string) bool { return answers }, nil)
-		require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+		require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 		require.Equal(t, string(want), s.Status())
 	}
 }
@@ -137,7 +137,7 @@ func TestWrongSeedSignsNothing(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.InFlight = 1 })
 	s.Ask("a", 2)
 	leader := s.Begin()
-	require.NoError(t, s.controller().pass(t.Context(), leader))
+	require.NoError(t, s.controller().iterate(t.Context(), leader))
 	s.seeds.number = 77
 	s.runUntilStable(s.controller(), leader)
 	require.Equal(t, string(waiting.SeedMismatch), s.Status())
@@ -175,9 +175,9 @@ func TestFundsForDepositsInFlightAreReserved(t *testing.T) {
 	s.mine()
 	s.Ask("a", 2)
 	leader := s.Begin()
-	require.NoError(t, s.controller().pass(t.Context(), leader))
+	require.NoError(t, s.controller().iterate(t.Context(), leader))
 	s.cfg.InFlight = 2
-	require.NoError(t, s.controller().pass(t.Context(), leader))
+	require.NoError(t, s.controller().iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.InsufficientFunds), s.Status())
 	require.Equal(t, map[fsmpb.DepositState]int{
 		fsmpb.DepositState_DEPOSIT_STATE_SENT: 1, fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 1,
@@ -186,9 +186,9 @@ func TestFundsForDepositsInFlightAreReserved(t *testing.T) {
 
 // countThen returns a contract without deposits. Calls with more data than get_deposit_count
 // execute rest, which begins at byte 7.
-func countThen(rest string) func(types.GenesisAlloc) {
+func countThen(remaining string) func(types.GenesisAlloc) {
 	const answer = "5b60206000526008602052606060" + "00f3"
-	code := common.FromHex("36600414" + "60ff57" + rest)
+	code := common.FromHex("36600414" + "60ff57" + remaining)
 	code[5] = byte(len(code))
 	code = append(code, common.FromHex(answer)...)
 	return func(alloc types.GenesisAlloc) {
@@ -224,14 +224,14 @@ func TestContractReverts(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], s.Detail())
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT], "it is not final that it was reverted")
 	require.Equal(t, string(waiting.ContractReverts), s.Status())
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	var lost *fsmpb.Deposit
 	for lost = range s.Machine.View().Deposits(nil) {
 		require.Len(t, lost.GetLosses(), 1)
@@ -240,7 +240,7 @@ func TestContractReverts(t *testing.T) {
 
 	for range 12 * maxLosses {
 		s.mine()
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 	}
 	require.Contains(t, s.Detail(), "was lost 3 times")
 	require.Equal(t, uint64(maxLosses), s.Nonce(s.address()), "gas is spent without end")
@@ -315,13 +315,13 @@ func TestKeyIsRetiredWhenTheThirdPartyDepositIsFinal(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.requireRetired(0)
 	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	s.requireRetired(1)
 	s.confirm(d, leader)
 	s.existing++
@@ -339,10 +339,10 @@ func TestThirdPartyDepositIsReorged(t *testing.T) {
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 	s.reorg(start, 2)
-	require.NoError(t, d.pass(t.Context(), leader))
+	require.NoError(t, d.iterate(t.Context(), leader))
 	require.Equal(t, string(waiting.SeedUsedElsewhere), s.Status())
 	s.confirm(d, leader)
 	s.requirePaid(1)

@@ -21,7 +21,7 @@ func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 		t.Helper()
 		before := s.Nonce(s.address())
 		for range 5 {
-			require.NoError(t, d.pass(t.Context(), leader))
+			require.NoError(t, d.iterate(t.Context(), leader))
 			s.mine()
 		}
 		require.Equal(t, string(code), s.Status())
@@ -61,7 +61,7 @@ func TestUnknownForkHoldsDepositsBackBelowItsFeatureLevel(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	for range 5 {
-		require.NoError(t, d.pass(t.Context(), leader))
+		require.NoError(t, d.iterate(t.Context(), leader))
 		s.mine()
 	}
 	require.Equal(t, string(waiting.UnknownFork), s.Status())

@@ -21,55 +21,55 @@ const queueTailSlot = "0x3"
 
 // recordVerdicts records what the beacon chain did with finalized withdrawal, exit and consolidation requests. It asks the
 // beacon node once per final block. If the beacon node fails, deposits continue.
-func (p *pass) recordVerdicts(ctx context.Context) error {
-	awaited := slices.Collect(p.session.View().AwaitedStakeChanges())
-	if len(awaited) == 0 || !p.chain.HasFinal || p.chain.Final == p.verdictsAt {
+func (it *depositIteration) recordVerdicts(ctx context.Context) error {
+	awaited := slices.Collect(it.session.View().AwaitedStakeChanges())
+	if len(awaited) == 0 || !it.chain.HasFinal || it.chain.Final == it.verdictsAt {
 		return nil
 	}
-	p.verdictsAt = p.chain.Final
+	it.verdictsAt = it.chain.Final
 	for _, s := range awaited {
-		verdict, err := p.verdictOf(ctx, s)
+		verdict, err := it.verdictOf(ctx, s)
 		if err != nil {
-			p.log.Warn("cannot check stake change on the beacon chain", "id", s.GetId(), "reason", err)
+			it.log.Warn("cannot check stake change on the beacon chain", "id", s.GetId(), "reason", err)
 			return nil
 		}
 		if verdict.Kind == fsmpb.Verdict_VERDICT_AWAITED {
 			continue
 		}
-		if _, err := p.session.Propose(ctx,
+		if _, err := it.session.Propose(ctx,
 			fsmpb.NewCommand(&fsmpb.FinishStakeChange{
 				Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
 			})); err != nil {
-			return fmt.Errorf("record what the beacon chain did with %s: %w", describe(s), err)
+			return fmt.Errorf("record what the beacon chain did with %s: %w", describeTransaction(s), err)
 		}
-		p.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
+		it.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
 	}
 	return nil
 }
 
-func (p *pass) verdictOf(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
-	if p.cfg.Judge == nil || !p.onChain(s) {
+func (it *depositIteration) verdictOf(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
+	if it.cfg.Judge == nil || !it.isForThisChain(s) {
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
 	}
-	if !p.chain.IsFinal(s.GetBlockNumber()) {
+	if !it.chain.IsFinal(s.GetBlockNumber()) {
 		// The change was recorded as final while another execution client was in use. The current client has not caught up yet.
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
 	}
 	var included, final *chain.Block
 	var tail common.Hash
 	readTail := rpc.BatchElem{
-		Method: "eth_getStorageAt", Args: []any{p.contractOf(s), queueTailSlot, hexutil.Uint64(p.chain.Final)}, Result: &tail,
+		Method: "eth_getStorageAt", Args: []any{it.contractOf(s), queueTailSlot, hexutil.Uint64(it.chain.Final)}, Result: &tail,
 	}
-	if err := p.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(p.chain.Final, &final),
+	if err := it.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(it.chain.Final, &final),
 		readTail); err != nil {
 		return beacon.Verdict{}, err
 	}
 	if included == nil || final == nil {
-		return beacon.Verdict{}, p.client.MissingBlock(s.GetBlockNumber())
+		return beacon.Verdict{}, it.client.MissingBlock(s.GetBlockNumber())
 	}
 	r := beacon.Request{StakeChange: s, Included: time.Unix(int64(included.Time), 0)} //nolint:gosec // seconds fit
 	if tail == (common.Hash{}) {
 		r.Passed = time.Unix(int64(final.Time), 0) //nolint:gosec // seconds fit
 	}
-	return p.cfg.Judge(ctx, r)
+	return it.cfg.Judge(ctx, r)
 }

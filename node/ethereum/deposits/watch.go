@@ -25,17 +25,17 @@ type txStatus struct {
 }
 
 // watch compares all open deposits with the chain and records changes.
-func (p *pass) watch(ctx context.Context) error {
-	statuses, err := p.readTxStatuses(ctx)
+func (it *depositIteration) watch(ctx context.Context) error {
+	statuses, err := it.readTxStatuses(ctx)
 	if err != nil {
 		return err
 	}
 	var found []*fsmpb.Observation
 	var claims []claim
 	for _, s := range statuses {
-		observation, claim, w := p.assess(s)
+		observation, claim, w := it.assess(s)
 		if w != nil {
-			p.addReason(w)
+			it.addReason(w)
 		}
 		if observation != nil {
 			found = append(found, observation)
@@ -44,47 +44,47 @@ func (p *pass) watch(ctx context.Context) error {
 			claims = append(claims, *claim)
 		}
 	}
-	proven, err := p.prove(ctx, p.dropLossClaims(claims))
+	proven, err := it.prove(ctx, it.dropLossClaims(claims))
 	if err != nil {
 		return err
 	}
-	return p.observe(ctx, append(found, proven...))
+	return it.observe(ctx, append(found, proven...))
 }
 
-func (p *pass) observe(ctx context.Context, found []*fsmpb.Observation) error {
+func (it *depositIteration) observe(ctx context.Context, found []*fsmpb.Observation) error {
 	for chunk := range slices.Chunk(found, observationChunk) {
 		reachObserving(chunk)
-		if _, err := p.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: chunk})); err != nil {
+		if _, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: chunk})); err != nil {
 			return fmt.Errorf("record %d observations of deposits: %w", len(chunk), err)
 		}
 		reachObserved(chunk)
-		p.logObserved(chunk)
+		it.logObserved(chunk)
 	}
 	return nil
 }
 
 // logObserved logs when a deposit is included and when it is final. An inclusion that is repeated after a reorg is not
 // logged again.
-func (p *pass) logObserved(observations []*fsmpb.Observation) {
+func (it *depositIteration) logObserved(observations []*fsmpb.Observation) {
 	for _, o := range observations {
 		pubkey := validator.PublicKey(o.GetPubkey())
-		log := p.log.With("pubkey", fmt.Sprintf("0x%x", o.GetPubkey()), "transaction", common.Hash(o.GetTxHash()), "block", o.GetBlockNumber())
+		log := it.log.With("pubkey", fmt.Sprintf("0x%x", o.GetPubkey()), "transaction", common.Hash(o.GetTxHash()), "block", o.GetBlockNumber())
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_MINED:
-			if !p.includedLogged[pubkey] {
+			if !it.includedLogged[pubkey] {
 				log.Info("deposit included")
 			}
-			p.includedLogged[pubkey] = true
+			it.includedLogged[pubkey] = true
 		case fsmpb.Observation_KIND_FINAL:
 			log.Info("deposit finalized")
-			delete(p.includedLogged, pubkey)
+			delete(it.includedLogged, pubkey)
 		default:
 		}
 	}
 }
 
 // readTxStatuses reads the status of all transactions of open deposits.
-func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
+func (it *depositIteration) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 	type lookup struct {
 		at      int
 		attempt *fsmpb.Attempt
@@ -96,8 +96,8 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 	var statuses []txStatus
 	var lookups []*lookup
 	var calls []rpc.BatchElem
-	for d := range chain.OpenDeposits(p.view) {
-		if !p.onChain(d) {
+	for d := range chain.OpenDeposits(it.view) {
+		if !it.isForThisChain(d) {
 			continue
 		}
 		for _, a := range d.GetAttempts() {
@@ -109,7 +109,7 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 		}
 		statuses = append(statuses, txStatus{deposit: d})
 	}
-	if err := p.client.All(ctx, calls...); err != nil {
+	if err := it.client.All(ctx, calls...); err != nil {
 		return nil, err
 	}
 	for _, l := range lookups {
@@ -119,7 +119,7 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 		}
 		if l.known != nil {
 			s.known = l.attempt
-			p.skipSend[common.Hash(l.attempt.GetTxHash())] = true
+			it.skipSend[common.Hash(l.attempt.GetTxHash())] = true
 		}
 	}
 	return statuses, nil
@@ -128,68 +128,68 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 // assess decides what follows from the status of a deposit's transactions. Each of its three results may be nil. The
 // observation is progress that can be recorded at once. The claim is a suspected outcome (final or lost), which is recorded
 // only after a finalized block confirms it. The reason says why deposits have to wait.
-func (p *pass) assess(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
+func (it *depositIteration) assess(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	if s.deposit.GetState() == fsmpb.DepositState_DEPOSIT_STATE_MINED {
-		return p.assessIncluded(s)
+		return it.assessIncluded(s)
 	}
-	return p.assessPending(s)
+	return it.assessPending(s)
 }
 
-func (p *pass) assessIncluded(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
+func (it *depositIteration) assessIncluded(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	d := s.deposit
 	switch {
-	case s.included == nil || !p.pays(s.included, d):
+	case s.included == nil || !it.receiptPaysDeposit(s.included, d):
 		return &fsmpb.Observation{
 			Pubkey: d.GetPubkey(), Kind: fsmpb.Observation_KIND_UNMINED, TxHash: d.GetTxHash(),
 			BlockNumber: d.GetBlockNumber(), BlockHash: d.GetBlockHash(), Reason: "its block was reorganized",
 		}, nil, nil
 	case s.included.BlockHash != common.Hash(d.GetBlockHash()):
-		return mined(d, s.included), nil, nil
-	case p.chain.IsFinal(d.GetBlockNumber()):
+		return includedObservation(d, s.included), nil, nil
+	case it.chain.IsFinal(d.GetBlockNumber()):
 		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_FINAL}, nil
 	}
 	return nil, nil, nil
 }
 
-func (p *pass) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
+func (it *depositIteration) assessPending(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	d := s.deposit
 	attempt := s.deposit.GetAttempts()[0] // All attempts have the same nonce.
 	switch {
-	case s.included != nil && p.pays(s.included, d):
-		return mined(d, s.included), nil, nil
+	case s.included != nil && it.receiptPaysDeposit(s.included, d):
+		return includedObservation(d, s.included), nil, nil
 	case s.included != nil && s.included.Status != 0:
 		return nil, nil, waiting.For(waiting.EventMissing,
 			"transaction %s succeeded without a DepositEvent for 0x%x: check that %s is the deposit contract",
-			s.included.TxHash, d.GetPubkey(), common.Address(p.cfg.Network.DepositContract))
+			s.included.TxHash, d.GetPubkey(), common.Address(it.cfg.Network.DepositContract))
 	case s.included != nil:
 		w := waiting.For(waiting.ContractReverts, "the deposit for 0x%x was reverted in block %d", d.GetPubkey(), uint64(s.included.BlockNumber))
-		if !p.chain.IsFinal(uint64(s.included.BlockNumber)) {
+		if !it.chain.IsFinal(uint64(s.included.BlockNumber)) {
 			return nil, nil, w
 		}
 		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
-	case attempt.GetNonce() < p.chain.used[common.Address(d.GetAccount())]:
+	case attempt.GetNonce() < it.chain.nextNonces[common.Address(d.GetAccount())]:
 		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce %d of funding account %s, "+
 			"which belongs to the deposit for 0x%x: when it is final, deposits from this account stop until you run keysteward deposits resume",
 			attempt.GetNonce(), common.Address(d.GetAccount()), d.GetPubkey())
-		w.OtherAccount = !p.ours(d)
+		w.OtherAccount = !it.isOwnTransaction(d)
 		return nil, &claim{deposit: d, kind: fsmpb.Observation_KIND_LOST}, w
 	case s.known != nil && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_SIGNED:
-		return sent(d.GetPubkey(), s.known), nil, nil
+		return sentObservation(d.GetPubkey(), s.known), nil, nil
 	}
 	return nil, nil, nil
 }
 
-func (p *pass) pays(r *chain.Receipt, d *fsmpb.Deposit) bool {
-	return r.Pays(p.cfg.Network.DepositContract, d)
+func (it *depositIteration) receiptPaysDeposit(r *chain.Receipt, d *fsmpb.Deposit) bool {
+	return r.Pays(it.cfg.Network.DepositContract, d)
 }
 
-func mined(d *fsmpb.Deposit, r *chain.Receipt) *fsmpb.Observation {
+func includedObservation(d *fsmpb.Deposit, r *chain.Receipt) *fsmpb.Observation {
 	return &fsmpb.Observation{
 		Pubkey: d.GetPubkey(), Kind: fsmpb.Observation_KIND_MINED, TxHash: r.TxHash[:],
 		BlockNumber: uint64(r.BlockNumber), BlockHash: r.BlockHash[:],
 	}
 }
 
-func sent(pubkey []byte, a *fsmpb.Attempt) *fsmpb.Observation {
+func sentObservation(pubkey []byte, a *fsmpb.Attempt) *fsmpb.Observation {
 	return &fsmpb.Observation{Pubkey: pubkey, Kind: fsmpb.Observation_KIND_SENT, TxHash: a.GetTxHash()}
 }

@@ -24,8 +24,8 @@ const (
 	// cutOffAfter is the age at which the log shows that this node is cut off. A leader writes an
 	// entry every 5 seconds.
 	cutOffAfter = 12 * time.Second
-	// lateShare is the part of an epoch during which the votes of the previous one are awaited.
-	lateShare = 4
+	// lateVotesDivisor is the part of an epoch during which the votes of the previous one are awaited.
+	lateVotesDivisor = 4
 )
 
 // Cell is what was signed for a row or a key in one epoch.
@@ -59,8 +59,8 @@ func (l *Ledger) Row(h Holder, first int64, now time.Time) []Cell {
 	if r == nil {
 		return nil
 	}
-	hasKeys := r.counts[place(l.current-1)].keys > 0 || r.counts[place(l.current)].signed > 0
-	return l.cells(first, now, hasKeys, func(epoch int64) counts { return r.counts[place(epoch)] })
+	hasKeys := r.counts[ringIndex(l.current-1)].keys > 0 || r.counts[ringIndex(l.current)].signed > 0
+	return l.cells(first, now, hasKeys, func(epoch int64) counts { return r.counts[ringIndex(epoch)] })
 }
 
 // Key is like [Ledger.Row] for one key of the given state.
@@ -86,7 +86,7 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 	return cells
 }
 
-func (k *key) countsIn(epoch int64) counts {
+func (k *keyRecord) countsIn(epoch int64) counts {
 	c := counts{keys: 1}
 	switch {
 	case k.signed.has(epoch):
@@ -105,12 +105,12 @@ func (k *key) countsIn(epoch int64) counts {
 func (l *Ledger) cells(first int64, now time.Time, maySign bool, countsIn func(int64) counts) []Cell {
 	present := l.clock.At(now)
 	cells := make([]Cell, max(0, present+1-first))
-	isInTouch := now.Sub(l.logTime) < cutOffAfter
+	isLogFresh := now.Sub(l.logTime) < cutOffAfter
 	for i := range cells {
 		epoch := first + int64(i)
 		cell := Cell{State: Unknown}
 		if epoch > l.current-Kept && epoch <= l.current {
-			cell = countsIn(epoch).cell(l.whole.has(epoch) && epoch < l.current)
+			cell = countsIn(epoch).cell(l.completeEpochs.has(epoch) && epoch < l.current)
 		}
 		lacksVotes := cell.State == Missed || cell.State == Partly
 		isOpen := epoch >= l.current || (lacksVotes && l.awaitsLateVotes(epoch))
@@ -118,7 +118,7 @@ func (l *Ledger) cells(first int64, now time.Time, maySign bool, countsIn func(i
 			cell.State = Unknown
 			cell.Expected = 0
 		}
-		if isOpen && isInTouch && maySign {
+		if isOpen && isLogFresh && maySign {
 			cell.State = Running
 		}
 		cells[i] = cell
@@ -129,7 +129,7 @@ func (l *Ledger) cells(first int64, now time.Time, maySign bool, countsIn func(i
 // awaitsLateVotes reports whether an epoch has only just ended. A request of its last slot can
 // still wait for a new leader.
 func (l *Ledger) awaitsLateVotes(epoch int64) bool {
-	return l.logTime.Sub(l.clock.Start(epoch+1)) < l.clock.Epoch/lateShare
+	return l.logTime.Sub(l.clock.Start(epoch+1)) < l.clock.Epoch/lateVotesDivisor
 }
 
 func (c counts) cell(isWhole bool) Cell {

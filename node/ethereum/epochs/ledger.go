@@ -4,7 +4,7 @@
 // survives the leader. It lives in memory beside the state machine, and reads the log in its own
 // goroutine (queue.go). Its clock is the time in the log: an epoch ends with the first entry after
 // it, so a replayed log gives the same result, and a node that is cut off concludes nothing. At
-// each such boundary it notes what the state expects of each key (rollcall.go).
+// each such boundary it notes what the state expects of each key (keystatus.go).
 //
 // These invariants hold:
 //
@@ -60,31 +60,32 @@ type Ledger struct {
 	logTime time.Time
 	// current is the epoch of logTime. All rings hold it and the epochs before it.
 	current int64
-	// whole has the epochs of which every entry was read. None before wholeFrom can become so.
-	whole     Set
-	wholeFrom int64
+	// completeEpochs has the epochs of which every entry was read. None before completeFrom can become so.
+	completeEpochs Set
+	completeFrom   int64
 	// keys is indexed by the keys' ordinals.
-	keys []key
+	keys []keyRecord
 	rows map[Holder]*row
-	// early has the signatures for the epoch after current, for which the rings have no room yet.
-	early []signature
+	// nextEpochSignatures has the signatures for the epoch after current, for which the rings have no room yet.
+	nextEpochSignatures []signature
 }
 
 // Set is a ring with one bit for each of the latest epochs.
 type Set uint64
 
-func bit(epoch int64) Set { return 1 << place(epoch) }
+func bit(epoch int64) Set { return 1 << ringIndex(epoch) }
 
-func place(epoch int64) int64 { return epoch & (Kept - 1) }
+func ringIndex(epoch int64) int64 { return epoch & (Kept - 1) }
 
 func (s Set) has(epoch int64) bool { return s&bit(epoch) != 0 }
 
-type key struct {
+// keyRecord is what one key did in the latest epochs.
+type keyRecord struct {
 	signed, missed, paused, proposed Set
 	// nextBlock is the slot after the last block, by which a repeated decision is recognized.
 	nextBlock uint64
-	// standing dates from the start of the current epoch.
-	standing
+	// keyStatus dates from the start of the current epoch.
+	keyStatus
 }
 
 type row struct {
@@ -127,7 +128,7 @@ func (l *Ledger) read(e entry, now time.Time) {
 	defer l.mu.Unlock()
 	switch {
 	case l.view == nil, l.current > l.clock.At(now)+1, epoch < l.clock.At(now)-Kept:
-		l.beginAnew(e.before, epoch)
+		l.reset(e.before, epoch)
 	case l.view.Meta().GetAppliedIndex() != e.before.Meta().GetAppliedIndex():
 		l.skipTo(e.before, epoch)
 	}
@@ -151,31 +152,31 @@ func timeOf(batch *fsmpb.Batch, now time.Time) time.Time {
 	return time.UnixMilli(min(ms, now.UnixMilli()))
 }
 
-// beginAnew forgets everything. That is for the first entry, for entries that are too old to be
+// reset forgets everything. That is for the first entry, for entries that are too old to be
 // shown, and for a clock that was set back.
-func (l *Ledger) beginAnew(view *fsm.View, epoch int64) {
+func (l *Ledger) reset(view *fsm.View, epoch int64) {
 	l.view = view
 	l.logTime = time.Time{}
 	l.current = epoch
-	l.whole = 0
-	l.wholeFrom = epoch + 1
+	l.completeEpochs = 0
+	l.completeFrom = epoch + 1
 	l.keys = nil
-	l.early = nil
+	l.nextEpochSignatures = nil
 	clear(l.rows)
 }
 
 // skipTo continues after entries that were not read, such as those that a snapshot has replaced.
 func (l *Ledger) skipTo(view *fsm.View, epoch int64) {
 	if l.awaitsLateVotes(l.current - 1) {
-		l.whole &^= bit(l.current - 1)
+		l.completeEpochs &^= bit(l.current - 1)
 	}
-	l.distrustUntil(max(epoch, l.current))
+	l.markIncompleteUntil(max(epoch, l.current))
 	l.setView(view)
 }
 
-func (l *Ledger) distrustUntil(epoch int64) {
-	l.whole &^= bit(l.current)
-	l.wholeFrom = max(l.wholeFrom, epoch+1)
+func (l *Ledger) markIncompleteUntil(epoch int64) {
+	l.completeEpochs &^= bit(l.current)
+	l.completeFrom = max(l.completeFrom, epoch+1)
 }
 
 // setView forgets the keys after a restore, because that can give their ordinals to other keys.
@@ -185,8 +186,8 @@ func (l *Ledger) setView(view *fsm.View) {
 	restored := old.GetRestore().GetNumber() != next.GetRestore().GetNumber()
 	if restored || old.GetClusterId() != next.GetClusterId() {
 		l.keys = nil
-		l.early = nil
-		l.distrustUntil(l.current)
+		l.nextEpochSignatures = nil
+		l.markIncompleteUntil(l.current)
 	}
 	l.view = view
 }
@@ -230,9 +231,9 @@ func (l *Ledger) add(s signature) {
 	switch {
 	case s.epoch < l.current-1: // No block can include it any more.
 	case s.epoch > l.current+1: // This node's clock is behind.
-		l.distrustUntil(s.epoch)
+		l.markIncompleteUntil(s.epoch)
 	case s.epoch > l.current:
-		l.early = append(l.early, s)
+		l.nextEpochSignatures = append(l.nextEpochSignatures, s)
 	case s.isBlock:
 		l.addBlock(l.key(s.ordinal), s)
 	default:
@@ -240,29 +241,29 @@ func (l *Ledger) add(s signature) {
 	}
 }
 
-func (l *Ledger) addBlock(k *key, s signature) {
+func (l *Ledger) addBlock(k *keyRecord, s signature) {
 	if s.slot < k.nextBlock {
 		return
 	}
 	k.nextBlock = s.slot + 1
 	k.proposed |= bit(s.epoch)
-	l.row(s.by).counts[place(s.epoch)].blocks++
+	l.row(s.by).counts[ringIndex(s.epoch)].blocks++
 }
 
-func (l *Ledger) addAttestation(k *key, s signature) {
+func (l *Ledger) addAttestation(k *keyRecord, s signature) {
 	if k.signed.has(s.epoch) {
 		return
 	}
 	k.signed |= bit(s.epoch)
-	l.row(s.by).counts[place(s.epoch)].signed++
+	l.row(s.by).counts[ringIndex(s.epoch)].signed++
 	if s.epoch < l.current {
-		k.withdrawVerdict(s.epoch)
+		k.undoCount(s.epoch)
 	}
 }
 
-func (l *Ledger) key(ordinal uint32) *key {
+func (l *Ledger) key(ordinal uint32) *keyRecord {
 	if lacking := int(ordinal) + 1 - len(l.keys); lacking > 0 {
-		l.keys = append(l.keys, make([]key, lacking)...)
+		l.keys = append(l.keys, make([]keyRecord, lacking)...)
 	}
 	return &l.keys[ordinal]
 }

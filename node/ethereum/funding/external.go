@@ -54,7 +54,7 @@ type External struct {
 	isClef bool          // Only the request in progress uses isClef.
 
 	mu           sync.Mutex
-	late         *signRequest // late is a request that has timed out but is still running.
+	timedOut     *signRequest // timedOut is a request that has timed out but is still running.
 	refusal      error
 	refusedUntil time.Time // refusedUntil is when the cached refusal expires. Until then the signer is not asked again.
 }
@@ -97,22 +97,22 @@ func (f *External) Address() common.Address { return f.address }
 func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	within, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	q, err := f.ask(within, tx, chainID)
+	q, err := f.startRequest(within, tx, chainID)
 	if err != nil {
-		return nil, f.failure(ctx, err)
+		return nil, f.redactError(ctx, err)
 	}
 	select {
 	case <-q.done:
 	case <-within.Done():
 		f.mu.Lock()
-		f.late = q
+		f.timedOut = q
 		f.mu.Unlock()
-		return nil, f.failure(ctx, within.Err())
+		return nil, f.redactError(ctx, within.Err())
 	}
 	if q.err == nil {
 		return q.signed, nil
 	}
-	err = f.failure(ctx, q.err)
+	err = f.redactError(ctx, q.err)
 	if errors.Is(err, ErrRefused) {
 		f.mu.Lock()
 		f.refusedUntil = time.Now().Add(f.RefusalPause)
@@ -124,14 +124,14 @@ func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *b
 
 var errStillOpen = errors.New("an earlier request is still open")
 
-// ask waits until the previous request has ended, and then starts a new one.
+// startRequest waits until the previous request has ended, and then starts a new one.
 //
 // A person may still be looking at a request that has timed out. So each request runs in a goroutine,
 // at most one at a time, until the signer responds or the connection fails. A late response is
 // dropped. That is safe, because a transaction is sent only after it has been committed to the Raft
 // log.
-func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*signRequest, error) {
-	if err := f.blocked(); err != nil {
+func (f *External) startRequest(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*signRequest, error) {
+	if err := f.blockingError(); err != nil {
 		return nil, err
 	}
 	select {
@@ -148,14 +148,14 @@ func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.
 	return q, nil
 }
 
-// blocked returns the error that prevents a new request, or nil if a request can be sent.
-func (f *External) blocked() error {
+// blockingError returns the error that prevents a new request, or nil if a request can be sent.
+func (f *External) blockingError() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.late != nil {
+	if f.timedOut != nil {
 		select {
-		case <-f.late.done:
-			f.late = nil
+		case <-f.timedOut.done:
+			f.timedOut = nil
 		default:
 			return errStillOpen
 		}
@@ -167,9 +167,9 @@ func (f *External) blocked() error {
 	return nil
 }
 
-// failure converts err into an error that does not reveal the credentials in the endpoint's URL. It quotes and shortens the
+// redactError converts err into an error that does not reveal the credentials in the endpoint's URL. It quotes and shortens the
 // signer's message, because that message goes into the log and the replicated state.
-func (f *External) failure(ctx context.Context, err error) error {
+func (f *External) redactError(ctx context.Context, err error) error {
 	var answer rpc.Error
 	switch {
 	case ctx.Err() != nil:

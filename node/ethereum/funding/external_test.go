@@ -84,20 +84,20 @@ func TestFundingFromExternalSocket(t *testing.T) {
 
 func TestFundingFromExternalConfig(t *testing.T) {
 	t.Parallel()
-	somebody := [20]byte{1}
+	otherAccount := [20]byte{1}
 	for _, endpoint := range []string{
 		"", "clef.ipc", "127.0.0.1:8550", "ws://u:geheim@h", "ftp://u:geheim@h", "http://", "http://u:geheim@h:%zz", "stdio",
 	} {
-		_, err := FromExternal(endpoint, somebody)
+		_, err := FromExternal(endpoint, otherAccount)
 		require.ErrorIs(t, err, ErrConfig, endpoint)
 		require.NotContains(t, err.Error(), "geheim")
 	}
 	_, err := FromExternal("http://h", [20]byte{})
 	require.ErrorIs(t, err, ErrConfig)
-	f, err := FromExternal("https://u:geheim@h/geheim?geheim", somebody)
+	f, err := FromExternal("https://u:geheim@h/geheim?geheim", otherAccount)
 	require.NoError(t, err)
 	require.NotContains(t, fmt.Sprintf("%v %+v %#v %s", f, struct{ f any }{f}, f, f), "geheim")
-	require.Equal(t, common.Address(somebody), f.Address())
+	require.Equal(t, common.Address(otherAccount), f.Address())
 }
 
 // The URL's password is sent to the signer, but is in no error.

@@ -16,8 +16,8 @@ import (
 func (s *Store) ImportKeys(
 	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 ) (fsm.Imported, error) {
-	value, err := s.proposeSealed(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		c, err := sealKeys(ring, pool, secrets)
+	value, err := s.proposeEncrypted(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
+		c, err := encryptKeys(ring, pool, secrets)
 		if err != nil {
 			return nil, err
 		}
@@ -34,17 +34,17 @@ func (s *Store) ImportKeys(
 	return fresh, nil
 }
 
-func sealKeys(ring *seal.Keyring, pool string, secrets []*validator.SecretKey) (*fsmpb.ImportKeys, error) {
+func encryptKeys(ring *seal.Keyring, pool string, secrets []*validator.SecretKey) (*fsmpb.ImportKeys, error) {
 	c := &fsmpb.ImportKeys{Pool: pool, Keys: make([]*fsmpb.ImportedKey, len(secrets))}
 	for i, secret := range secrets {
 		public := secret.PublicKey()
 		plain := secret.Bytes()
-		sealed, err := ring.Seal(seal.KindKey, hex.EncodeToString(public[:]), plain)
+		encrypted, err := ring.Seal(seal.KindKey, hex.EncodeToString(public[:]), plain)
 		clear(plain)
 		if err != nil {
 			return nil, err
 		}
-		c.Keys[i] = &fsmpb.ImportedKey{Pubkey: public[:], Sealed: sealed}
+		c.Keys[i] = &fsmpb.ImportedKey{Pubkey: public[:], Sealed: encrypted}
 	}
 	return c, nil
 }
@@ -67,7 +67,7 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 			indexes = append(indexes, k.GetIndex())
 			continue
 		}
-		secrets[i], err = s.openImported(k)
+		secrets[i], err = s.decryptImported(k)
 		if err != nil {
 			return secrets, err
 		}
@@ -85,7 +85,7 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 	return secrets, nil
 }
 
-func (s *Store) openImported(k *fsmpb.Key) (*validator.SecretKey, error) {
+func (s *Store) decryptImported(k *fsmpb.Key) (*validator.SecretKey, error) {
 	ring, err := s.sealer.Keyring(s.node.View())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSealed, err)

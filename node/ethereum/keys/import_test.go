@@ -117,8 +117,8 @@ func TestImportedSecretIsBoundToItsPublicKey(t *testing.T) {
 	require.NoError(t, err)
 	short, err := ring.Seal(seal.KindKey, hex.EncodeToString(a.GetPubkey()), []byte("no key"))
 	require.NoError(t, err)
-	for name, sealed := range map[string][]byte{"another's": b.GetSealed(), "altered": altered, "none": nil, "short": short} {
-		_, err := seeds.Secrets(t.Context(), []*fsmpb.Key{b, {Pubkey: a.GetPubkey(), Imported: true, Sealed: sealed}})
+	for name, encrypted := range map[string][]byte{"another's": b.GetSealed(), "altered": altered, "none": nil, "short": short} {
+		_, err := seeds.Secrets(t.Context(), []*fsmpb.Key{b, {Pubkey: a.GetPubkey(), Imported: true, Sealed: encrypted}})
 		require.Error(t, err, name)
 		if name != "short" {
 			require.ErrorIs(t, err, seal.ErrOpen, name)

@@ -51,9 +51,9 @@ type Store struct {
 	sealer Sealer
 	node   Cluster
 
-	mu     sync.Mutex
-	record []byte // record is the ciphertext from which seed was decrypted.
-	seed   *validator.Seed
+	mu            sync.Mutex
+	encryptedSeed []byte // encryptedSeed is the ciphertext from which seed was decrypted.
+	seed          *validator.Seed
 }
 
 // NewStore returns the store of the node's cluster.
@@ -61,7 +61,7 @@ func NewStore(sealer Sealer, n Cluster) *Store { return &Store{sealer: sealer, n
 
 // Seed returns a copy of the seed. The caller clears it.
 func (s *Store) Seed(context.Context) (*validator.Seed, error) {
-	shared, err := s.open()
+	shared, err := s.sharedSeed()
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +74,8 @@ func (s *Store) Seed(context.Context) (*validator.Seed, error) {
 	return seed, nil
 }
 
-// open returns the seed that all callers share. Never zero it.
-func (s *Store) open() (*validator.Seed, error) {
+// sharedSeed returns the seed that all callers share. Never zero it.
+func (s *Store) sharedSeed() (*validator.Seed, error) {
 	view := s.node.View()
 	record := view.Secret(fsm.SecretSeed).GetSealed()
 	if record == nil {
@@ -87,7 +87,7 @@ func (s *Store) open() (*validator.Seed, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.seed != nil && bytes.Equal(record, s.record) {
+	if s.seed != nil && bytes.Equal(record, s.encryptedSeed) {
 		return s.seed, nil
 	}
 	plain, err := ring.Open(seal.KindSeed, seal.SeedID, record)
@@ -99,7 +99,7 @@ func (s *Store) open() (*validator.Seed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open seed: %w", err)
 	}
-	s.record = record
+	s.encryptedSeed = record
 	s.seed = seed
 	return seed, nil
 }
@@ -107,7 +107,7 @@ func (s *Store) open() (*validator.Seed, error) {
 // SigningKeys derives the signing keys of these indexes (EIP-2334). The caller
 // zeroes them.
 func (s *Store) SigningKeys(ctx context.Context, indexes []uint64) ([]*validator.SecretKey, error) {
-	seed, err := s.open()
+	seed, err := s.sharedSeed()
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +147,12 @@ func OnAllCores(ctx context.Context, n int, derive func(i int) error) error {
 func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
 	plain := seed.Bytes()
 	defer clear(plain)
-	_, err := s.proposeSealed(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		sealed, err := ring.Seal(seal.KindSeed, seal.SeedID, plain)
+	_, err := s.proposeEncrypted(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
+		encrypted, err := ring.Seal(seal.KindSeed, seal.SeedID, plain)
 		return &fsmpb.Command{
 			Caller: caller, RequestId: requestID,
 			Body: fsmpb.BodyOf(&fsmpb.InstallSeed{
-				Sealed: sealed, Fingerprint: seed.Fingerprint(),
+				Sealed: encrypted, Fingerprint: seed.Fingerprint(),
 			}),
 		}, err
 	})
@@ -162,9 +162,9 @@ func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *f
 	return nil
 }
 
-// proposeSealed passes the keyring to build, which encrypts secrets with it and returns a command. It then proposes that
+// proposeEncrypted passes the keyring to build, which encrypts secrets with it and returns a command. It then proposes that
 // command.
-func (s *Store) proposeSealed(ctx context.Context, build func(*seal.Keyring) (*fsmpb.Command, error)) (any, error) {
+func (s *Store) proposeEncrypted(ctx context.Context, build func(*seal.Keyring) (*fsmpb.Command, error)) (any, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, build)
 	if errors.Is(err, node.ErrSealed) {
 		err = fmt.Errorf("%w: %w", ErrSealed, err)

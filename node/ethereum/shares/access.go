@@ -82,7 +82,7 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 		return ErrAskLeader
 	}
 	if !inShare {
-		if err := t.checkGiven(m, r.Key); err != nil {
+		if err := t.checkAssigned(m, r.Key); err != nil {
 			return err
 		}
 	}
@@ -93,30 +93,30 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	return nil
 }
 
-// checkGiven returns nil if the leader has assigned the key to the pod, or took it away less than graceEpochs ago.
-func (t *tracker) checkGiven(m *fsmpb.PoolPod, key validator.PublicKey) error {
+// checkAssigned returns nil if the leader has assigned the key to the pod, or took it away less than graceEpochs ago.
+func (t *podTracker) checkAssigned(m *fsmpb.PoolPod, key validator.PublicKey) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
 	p := t.pod(m, now)
-	if k := p.keys[key]; k != nil && (k.given || t.epochAt(now) < k.allowedUntil) {
+	if k := p.keys[key]; k != nil && (k.assigned || t.epochAt(now) < k.allowedUntil) {
 		return nil
 	}
-	if p.inherited && now.Sub(t.began) < leastSilence {
+	if p.inherited && now.Sub(t.began) < minSilence {
 		return ErrAskLeader
 	}
 	return &fsm.Refusal{Code: NotInShare, Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", key)}
 }
 
-func (t *tracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator.PublicKey) bool {
-	table := t.current()[m.GetPool()]
+func (t *podTracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator.PublicKey) bool {
+	table := t.currentTables()[m.GetPool()]
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	epoch := t.epochAt(t.cfg.Now())
 	if table == nil || t.pod(m, t.cfg.Now()).work == fsmpb.PoolPod_WORK_WORKING { // The pod has recovered since its last report.
 		return false
 	}
-	for _, seat := range table.responsible(key) {
+	for _, seat := range table.responsiblePods(key) {
 		other, state := t.stateOf(view, table.ready[seat])
 		if state.May().Replace && other.keys[key].servesIn(epoch) {
 			return true

@@ -34,7 +34,7 @@ func attestedSince(view *fsm.View, key []byte, epoch uint64) bool {
 	return len(a.GetSigningRoot()) > 0 && a.GetTarget() >= epoch
 }
 
-func attestedLately(view *fsm.View, key []byte, present uint64) bool {
+func attestedRecently(view *fsm.View, key []byte, present uint64) bool {
 	return attestedSince(view, key, max(present, 1)-1)
 }
 
@@ -45,7 +45,7 @@ func findLendable(view *fsm.View, keys [][]byte, present uint64) (found []byte) 
 		if !isActive(view, key) {
 			continue
 		}
-		if attestedLately(view, key, present) && !isPaused(view, key) {
+		if attestedRecently(view, key, present) && !isPaused(view, key) {
 			return key
 		}
 		if found == nil || isPaused(view, found) {

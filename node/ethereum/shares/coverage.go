@@ -31,12 +31,12 @@ type Coverage struct {
 }
 
 // ResultsOf returns the record of a pod, or nil if there is none.
-func (c *Coverage) ResultsOf(p *fsmpb.Pod) *Results { return c.Results[idOf(p).String()] }
+func (c *Coverage) ResultsOf(p *fsmpb.Pod) *Results { return c.Results[podIDOf(p).String()] }
 
-// restingPauses extends the cache lifetime of a large pool's [Coverage] while its pods and their keys are unchanged. It
+// stableCacheFactor extends the cache lifetime of a large pool's [Coverage] while its pods and their keys are unchanged. It
 // multiplies scanPause, the minimum time between two scans of the pool's keys. The longer lifetime is acceptable, because the
 // counts can then change only if signing is paused or a validator's status changes.
-const restingPauses = 16
+const stableCacheFactor = 16
 
 // countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless a pod or the assignment of keys to pods
 // (table) changes.
@@ -44,17 +44,17 @@ type countedCoverage struct {
 	Coverage
 
 	at      time.Time
-	table   *table
+	table   *assignmentTable
 	changes uint64
 }
 
-func (c countedCoverage) outdated(table *table, changes uint64, now time.Time, slot time.Duration) bool {
+func (c countedCoverage) outdated(table *assignmentTable, changes uint64, now time.Time, slot time.Duration) bool {
 	age := now.Sub(c.at)
 	pause := scanPause(len(table.keys))
 	if age < pause {
 		return false
 	}
-	return c.table != table || c.changes != changes || age >= max(slot, restingPauses*pause)
+	return c.table != table || c.changes != changes || age >= max(slot, stableCacheFactor*pause)
 }
 
 // Coverage returns, for each shared pool, how well its keys are served. It returns nil unless this node has been the leader long
@@ -65,10 +65,10 @@ func (s *Shares) Coverage() (list []Coverage) {
 	}
 	t := s.tracker.Load()
 	now := s.cfg.Now()
-	if t == nil || now.Sub(t.began) < max(leastSilence, s.slot/2) {
+	if t == nil || now.Sub(t.began) < max(minSilence, s.slot/2) {
 		return nil
 	}
-	tables := s.recent()
+	tables := s.recentTables()
 	view := t.session.View()
 	t.counting.Lock()
 	defer t.counting.Unlock()
@@ -77,7 +77,7 @@ func (s *Shares) Coverage() (list []Coverage) {
 	t.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
 		if t.coverage[id].outdated(tables[id], changes, now, t.slot) {
-			t.coverage[id] = countedCoverage{t.count(view, id, tables[id], now), now, tables[id], changes}
+			t.coverage[id] = countedCoverage{t.countCoverage(view, id, tables[id], now), now, tables[id], changes}
 		}
 		list = append(list, t.coverage[id].Coverage)
 	}
@@ -89,17 +89,17 @@ type copiesOfKey struct {
 	pods       int
 	firstGroup string
 	twoGroups  bool
-	// sound is true if one of the pods has no fault. best is the only such pod, or else the only pod. It is nil if there are several.
-	sound bool
-	best  *Results
+	// hasFaultless is true if one of the pods has no fault. best is the only such pod, or else the only pod. It is nil if there are several.
+	hasFaultless bool
+	best         *Results
 }
 
-func (c copiesOfKey) with(group string, r *Results, state results.State) copiesOfKey {
-	sound := state.May().Relieve
-	if c.pods == 0 || (sound && !c.sound) {
+func (c copiesOfKey) withPod(group string, r *Results, state results.State) copiesOfKey {
+	faultless := state.May().Relieve
+	if c.pods == 0 || (faultless && !c.hasFaultless) {
 		c.best = r
-		c.sound = sound
-	} else if sound == c.sound {
+		c.hasFaultless = faultless
+	} else if faultless == c.hasFaultless {
 		c.best = nil
 	}
 	if c.pods == 0 {
@@ -110,7 +110,7 @@ func (c copiesOfKey) with(group string, r *Results, state results.State) copiesO
 	return c
 }
 
-func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time) Coverage {
+func (t *podTracker) countCoverage(view *fsm.View, pool uint32, table *assignmentTable, now time.Time) Coverage {
 	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}, Working: map[string]bool{}, Results: map[string]*Results{}}
 	copies := make(map[validator.PublicKey]copiesOfKey, len(table.keys))
 	for m := range view.PoolPods(pool) {
@@ -121,15 +121,15 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 	for _, key := range table.keys {
 		n := copies[validator.PublicKey(key)]
 		if n.pods < table.copies && view.Key(key).GetHolder() != nil {
-			n = n.with("", &Results{}, results.Sound)
+			n = n.withPod("", &Results{}, results.Sound)
 		}
 		if n.best != nil {
 			n.best.SoleKeys++
 		}
 		lacking := n.pods < table.copies
 		oneGroup := len(table.groups) > 0 && n.pods > 0 && !n.twoGroups
-		wellServed := !lacking && !oneGroup
-		if wellServed || !mayBeActive(view, key) || isPaused(view, key) {
+		fullyCovered := !lacking && !oneGroup
+		if fullyCovered || !mayBeActive(view, key) || isPaused(view, key) {
 			continue
 		}
 		if n.pods == 0 {
@@ -154,7 +154,7 @@ type servingPod struct {
 	results *Results
 }
 
-func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) servingPod {
+func (t *podTracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) servingPod {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.pod(m, now)
@@ -176,7 +176,7 @@ func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) se
 // healthy. If the key's validator is active, the pod must also be attesting.
 func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey) {
 	uid := m.GetPod().GetUid()
-	c.Results[idOf(m.GetPod()).String()] = p.results
+	c.Results[podIDOf(m.GetPod()).String()] = p.results
 	if loaded := len(p.loaded) + p.unused; loaded > 0 {
 		c.Loaded[uid] += loaded
 	}
@@ -189,7 +189,7 @@ func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group 
 	}
 	for i, key := range p.loaded {
 		if may.Work || !isActive(view, p.loaded[i][:]) {
-			copies[key] = copies[key].with(group, p.results, p.state)
+			copies[key] = copies[key].withPod(group, p.results, p.state)
 		}
 	}
 }

@@ -7,7 +7,7 @@
 //
 // Every node computes the same shares from the state (table.go, shares.go), decides who may ask for a signature (access.go), and
 // tells the leader what it has answered (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys
-// its client is to have (answer.go), and counts the copies that work (coverage.go). It compares each pod's requests with the chain
+// its client is to have (keychoice.go), and counts the copies that work (coverage.go). It compares each pod's requests with the chain
 // (results.go), and lets a pod whose last block was lost go last (order.go).
 //
 // # States of a pod
@@ -15,31 +15,31 @@
 // The replicated state has two values for each pod: presence and work. Presence follows the reports of the pod's proxy:
 //
 //	from     to       cause                                                         function
-//	absent   ready    The proxy reports a client that answers.                      tracker.join
-//	any      ready    The same, for a pod that has joined.                          pod.recordState
-//	any      leaving  The proxy reports that the pod is being stopped.              pod.recordState
-//	any      silent   The proxy reports that the client is down.                    pod.recordState
-//	any      silent   No report of a client that answers arrives for one slot.      tracker.presence
-//	any      absent   The proxy reports that the pod has stopped.                   pod.recordState
-//	any      absent   The pod is silent for ten minutes.                            tracker.presence
-//	any      absent   The pool no longer lists the pod's namespace.                 tracker.presence
-//	silent   absent   Another UID of the pod's name joins.                          tracker.join
+//	absent   ready    The proxy reports a client that answers.                      podTracker.join
+//	any      ready    The same, for a pod that has joined.                          podRecord.recordState
+//	any      leaving  The proxy reports that the pod is being stopped.              podRecord.recordState
+//	any      silent   The proxy reports that the client is down.                    podRecord.recordState
+//	any      silent   No report of a client that answers arrives for one slot.      podTracker.presence
+//	any      absent   The proxy reports that the pod has stopped.                   podRecord.recordState
+//	any      absent   The pod is silent for ten minutes.                            podTracker.presence
+//	any      absent   The pool no longer lists the pod's namespace.                 podTracker.presence
+//	silent   absent   Another UID of the pod's name joins.                          podTracker.join
 //
 // Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race against another pod's:
 //
 //	from     to       cause                                                         function
-//	any      working  A node answers an attestation of the pod.                     pod.attest
-//	any      failed   The pod is paused.                                            tracker.note
-//	any      failed   The pod has a due key but does not attest for an epoch,       pod.endEpoch
+//	any      working  A node answers an attestation of the pod.                     podRecord.recordAttestations
+//	any      failed   The pod is paused.                                            podTracker.applyReport
+//	any      failed   The pod has a due key but does not attest for an epoch,       podRecord.endEpoch
 //	                  while another pod of the pool does attest, or while its own
 //	                  attestations are refused for their fork version.
-//	failed   new      The pool has no active keys, and the pod is not paused.       tracker.note
+//	failed   new      The pool has no active keys, and the pod is not paused.       podTracker.applyReport
 //
 // A key is due once the pod has attested with it, or has had it for four epochs. Below feature level 6 the work is not in the
 // log, so a failed pod causes no extra copies. A pod that signs through a node of version 9b7ab5f5 then counts as working if its
 // proxy reports signed attestations, but it covers no key.
 //
-// From both values and the pod's results, tracker.stateOf derives one [results.State]. Its table of rights is all that access,
+// From both values and the pod's results, podTracker.stateOf derives one [results.State]. Its table of rights is all that access,
 // handover, order and coverage know of the quality of another pod.
 //
 // # The keys of a pod

@@ -11,26 +11,26 @@ import (
 // handover decides which keys a pod must keep after they were reassigned, because the new pods have not taken over yet.
 type handover struct {
 	view   *fsm.View
-	table  *table
+	table  *assignmentTable
 	member *fsmpb.PoolPod
 	epoch  uint64
-	// healthy has an entry for each pod in table.ready. The entry is nil if that pod cannot take over keys.
-	healthy []*pod
-	// syncRoom is how many more keys the pod may keep solely because it signs sync messages with them. Without a limit, a
+	// healthy has an entry for each pod in assignmentTable.ready. The entry is nil if that pod cannot take over keys.
+	healthy []*podRecord
+	// syncKeysLeft is how many more keys the pod may keep solely because it signs sync messages with them. Without a limit, a
 	// compromised pod could keep every key that it ever had, by requesting sync messages for all of them.
-	syncRoom int
+	syncKeysLeft int
 }
 
 // syncCommitteeSize is the largest number of validators that sign sync messages at a time.
 const syncCommitteeSize = 512
 
-func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now time.Time) *handover {
+func (t *podTracker) newHandover(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, now time.Time) *handover {
 	h := &handover{
-		view: view, table: table, member: m, epoch: t.epochAt(now), healthy: make([]*pod, len(table.ready)),
-		syncRoom: min(limitOf(m), syncCommitteeSize),
+		view: view, table: table, member: m, epoch: t.epochAt(now), healthy: make([]*podRecord, len(table.ready)),
+		syncKeysLeft: min(maxKeysOf(m), syncCommitteeSize),
 	}
 	// A new leader lets no pod take over keys yet, because it must first learn which pods sign sync messages.
-	if now.Sub(t.began) < leastSilence+t.slot {
+	if now.Sub(t.began) < minSilence+t.slot {
 		return h
 	}
 	// A leaving pod needs only one successor, which must not be worse at proposing.
@@ -45,7 +45,7 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 }
 
 // firstProposalEpoch returns the first epoch that begins after a client has looked up a key that it has just loaded.
-func (t *tracker) firstProposalEpoch(loaded time.Time) uint64 {
+func (t *podTracker) firstProposalEpoch(loaded time.Time) uint64 {
 	return t.epochAt(loaded.Add(lookupSlots*t.slot)) + 1
 }
 
@@ -61,14 +61,14 @@ func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
 	if !own.syncsIn(h.epoch) || h.covered(key, true) {
 		return false
 	}
-	h.syncRoom--
-	return h.syncRoom >= 0
+	h.syncKeysLeft--
+	return h.syncKeysLeft >= 0
 }
 
 // covered reports whether the pods to which a key is now assigned have taken over its duties. Normally all of them must have
 // done so. If the key's previous pod is leaving, one is enough. Sync messages count as a duty only if withSync is set.
 func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
-	responsible := h.table.responsible(key)
+	responsible := h.table.responsiblePods(key)
 	covering := 0
 	for _, seat := range responsible {
 		if other := h.healthy[seat]; other != nil && h.covers(other.keys[key], key, withSync) {

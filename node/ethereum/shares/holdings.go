@@ -46,10 +46,10 @@ func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 				return
 			}
 		}
-		var tables map[uint32]*table
+		var tables map[uint32]*assignmentTable
 		for m := range view.AllPoolPods() {
 			if tables == nil && s != nil {
-				tables = s.current()
+				tables = s.currentTables()
 			}
 			share := Holding{
 				Pod: m.GetPod(), Pool: m.GetPool(), Node: m.GetNode(), SinceWallMs: m.GetSinceWallMs(), Remote: true, PoolPod: m,
@@ -70,7 +70,7 @@ func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 	if s == nil || fsm.PoolID(k) == 0 {
 		return pods
 	}
-	if t := s.current()[fsm.PoolID(k)]; t != nil {
+	if t := s.currentTables()[fsm.PoolID(k)]; t != nil {
 		for _, m := range t.ownersOf(validator.PublicKey(k.GetPubkey())) {
 			pods = append(pods, m.GetPod())
 		}
@@ -85,7 +85,7 @@ func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 	if s == nil {
 		return counts
 	}
-	tables := s.recent()
+	tables := s.recentTables()
 	for _, t := range tables {
 		for namespace, n := range t.byNamespace() {
 			counts[namespace] += n
@@ -113,7 +113,7 @@ func inNamespace(namespace string) func(*fsmpb.PoolPod) bool {
 }
 
 // countByNamespace counts, for each namespace, the distinct keys that are assigned to its pods.
-func (t *table) countByNamespace() map[string]int {
+func (t *assignmentTable) countByNamespace() map[string]int {
 	counts := map[string]int{}
 	for key := range t.owners {
 		pods := t.ownersOf(key)

@@ -70,15 +70,15 @@ type entry struct {
 	answered bool
 }
 
-// locate returns the map keys under which the journal records a request. It returns false if the request is too old, or of a
+// journalKeys returns the map keys under which the journal records a request. It returns false if the request is too old, or of a
 // kind that is not tracked.
-func (s *Shares) locate(r *Request) (dutyGroup, duty, bool) {
+func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
 	present := s.slotAt(s.cfg.Now())
 	slot := r.Slot
 	if r.Kind == SyncMessage {
 		slot = present
 	}
-	p := dutyGroup{idOf(r.Pod), r.Kind, s.epochOf(slot)}
+	p := dutyGroup{podIDOf(r.Pod), r.Kind, s.epochOf(slot)}
 	if r.Kind == Attestation {
 		slot = 0
 	}
@@ -89,7 +89,7 @@ func (s *Shares) locate(r *Request) (dutyGroup, duty, bool) {
 // pod has already sent this node a different message for the same duty. That lets the caller tell a pod that contradicts
 // itself from two pods that compete for one duty.
 func (s *Shares) Asked(r *Request) (contradicts bool) {
-	p, d, counts := s.locate(r)
+	p, d, counts := s.journalKeys(r)
 	if !counts {
 		return false
 	}
@@ -100,7 +100,7 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 
 // isFirstOfSlot reports whether this is the pod's first request to this node for a block of its slot.
 func (s *Shares) isFirstOfSlot(r *Request) bool {
-	_, known := s.journal.add(dutyGroup{idOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
+	_, known := s.journal.add(dutyGroup{podIDOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
 	return !known
 }
 
@@ -121,7 +121,7 @@ func (j *journal) add(p dutyGroup, d duty, root uint64) (entry, bool) {
 // Answered records the outcome of a signing request. The request was either signed, or refused because another pod was first
 // with the same duty. [Shares.Asked] must have been called before.
 func (s *Shares) Answered(r *Request, signed bool) {
-	p, d, _ := s.locate(r)
+	p, d, _ := s.journalKeys(r)
 	j := &s.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -143,7 +143,7 @@ func (s *Shares) Answered(r *Request, signed bool) {
 
 // RefusedAsOutdated records that a request was refused for its fork version. Unlike silence, that shows a fault of the pod itself.
 func (s *Shares) RefusedAsOutdated(r *Request) {
-	p, _, counts := s.locate(r)
+	p, _, counts := s.journalKeys(r)
 	if !counts || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 const (
 	// twinWait is the longest time for which a request for a block waits for another pod's.
 	twinWait = 500 * time.Millisecond
-	// latestWait is the time into the slot at which all waiting ends. From Gloas on, attesters need the block after 3 seconds.
-	latestWait = 2 * time.Second
+	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From Gloas on, attesters need the block after 3 seconds.
+	waitDeadlineInSlot = 2 * time.Second
 )
 
 // TimeToSpare returns how long a request could wait for the block of another pod. If that is positive, the caller asks
@@ -24,7 +24,7 @@ func (s *Shares) TimeToSpare(r *Request) time.Duration {
 	if m == nil || view.PoolByID(m.GetPool()).GetSettings().GetCopies() < 2 {
 		return 0
 	}
-	left := s.timeOf(r.Slot).Add(latestWait).Sub(s.cfg.Now())
+	left := s.timeOf(r.Slot).Add(waitDeadlineInSlot).Sub(s.cfg.Now())
 	if left <= 0 || !s.isFirstOfSlot(r) {
 		return 0
 	}
@@ -35,12 +35,12 @@ func (s *Shares) TimeToSpare(r *Request) time.Duration {
 // expected to propose. It is true only on the leader, and only once for each pod and slot.
 func (s *Shares) LetsTwinGoFirst(r *Request) bool {
 	t := s.tracker.Load()
-	if t == nil || !(*t.goingLast.Load())[idOf(r.Pod)] {
+	if t == nil || !(*t.goingLast.Load())[podIDOf(r.Pod)] {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.pods[idOf(r.Pod)]
+	p := t.pods[podIDOf(r.Pod)]
 	if p == nil || !p.results.GoesLast || p.waitedIn == r.Slot {
 		return false
 	}

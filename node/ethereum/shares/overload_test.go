@@ -11,7 +11,7 @@ import (
 
 // seemLarge gives the present tables the pause of a pool with 100,000 keys.
 func (w *world) seemLarge() *tables {
-	w.shares.current()
+	w.shares.currentTables()
 	t := w.shares.tables.Load()
 	t.pause = scanPause(100_000)
 	t.reusedUntil = w.now.Add(t.pause)
@@ -35,7 +35,7 @@ func TestPodsThatJoinTogetherCauseOneDivision(t *testing.T) {
 		require.NotEmpty(t, c.from)
 	}
 	w.run(6)
-	w.requireAtRest(2)
+	w.requireSteady(2)
 }
 
 func TestEndlessJoinsDoNotPreventADivision(t *testing.T) {
@@ -58,7 +58,7 @@ func TestLeavingPodIsNotCoveredByAnOutdatedDivision(t *testing.T) {
 	require.False(t, w.pods[0].share.Covered)
 	w.run(6)
 	require.Zero(t, w.missed)
-	w.requireAtRest(1)
+	w.requireSteady(1)
 }
 
 func TestBusyLeaderLeavesPodsTheirKeys(t *testing.T) {
@@ -80,5 +80,5 @@ func TestBusyLeaderLeavesPodsTheirKeys(t *testing.T) {
 	w.shares.cfg.AwaitTurn = idle
 	w.run(6)
 	require.Zero(t, w.missed)
-	w.requireAtRest(1)
+	w.requireSteady(1)
 }

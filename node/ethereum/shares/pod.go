@@ -18,8 +18,8 @@ const (
 	lookupSlots = 3
 )
 
-// pod is the leader's in-memory record of a pod in a shared pool. The package comment describes the states of a pod.
-type pod struct {
+// podRecord is the leader's in-memory record of a pod in a shared pool. The package comment describes the states of a pod.
+type podRecord struct {
 	// live is true while the pod reports that its validator client responds. lastLive is the time of the last such report.
 	live     bool
 	lastLive time.Time
@@ -39,20 +39,20 @@ type pod struct {
 
 	keys          map[validator.PublicKey]*podKey
 	loadedVersion string
-	answer        answer
+	choice        keyChoice
 
 	results Results
 	// steadyFrom is the epoch since which the pod has worked without a break, through nodes that report all its requests.
 	steadyFrom uint64
 	// blocks has the requests of the last rememberedEpochs, by slot. waitedIn is the last slot in which one could wait for a twin.
-	blocks   map[uint64]askedBlock
+	blocks   map[uint64]blockRequest
 	waitedIn uint64
 }
 
 // podKey is the leader's record of one key of a pod. It exists if the key is or recently was assigned to the pod, or if the pod
 // has loaded it. All numbers are epochs.
 type podKey struct {
-	given, loaded bool
+	assigned, loaded bool
 	// signedVotes has a bit for each epoch in which the pod got the key's attestation signed. The lowest is for its latest request.
 	// unusedEpochs counts the epochs since then in which another pod attested. Both fit into the padding of this struct.
 	signedVotes, unusedEpochs uint8
@@ -86,7 +86,7 @@ func (k *podKey) gotVoteSigned(epoch uint64) bool {
 	return k != nil && k.signedVotes&k.voteBit(epoch) != 0
 }
 
-func (k *podKey) attest(epoch uint64, signed bool) {
+func (k *podKey) recordAttestation(epoch uint64, signed bool) {
 	until := max(k.attestsUntil, epoch+2)
 	k.signedVotes <<= until - k.attestsUntil
 	k.attestsUntil = until
@@ -107,7 +107,7 @@ func (k *podKey) forgetSignatures() {
 	k.syncsUntil = 0
 }
 
-func (p *pod) key(key validator.PublicKey) *podKey {
+func (p *podRecord) key(key validator.PublicKey) *podKey {
 	if p.keys[key] == nil {
 		p.keys[key] = &podKey{}
 	}
@@ -115,7 +115,7 @@ func (p *pod) key(key validator.PublicKey) *podKey {
 }
 
 // recordState records the state that the pod has reported, and returns the matching value for the replicated state.
-func (p *pod) recordState(state string, now time.Time) fsmpb.PoolPod_State {
+func (p *podRecord) recordState(state string, now time.Time) fsmpb.PoolPod_State {
 	p.live = state == Up || state == Leaving
 	if p.live {
 		p.lastLive = now
@@ -132,8 +132,8 @@ func (p *pod) recordState(state string, now time.Time) fsmpb.PoolPod_State {
 	}
 }
 
-// load records which keys the pod's client has. The new ones propose from the given epoch on. To a new leader, all are new.
-func (p *pod) load(listed map[validator.PublicKey]bool, version string, proposesFrom uint64) {
+// recordLoaded records which keys the pod's client has. The new ones propose from the given epoch on. To a new leader, all are new.
+func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version string, proposesFrom uint64) {
 	for key := range listed {
 		if k := p.key(key); !k.loaded {
 			k.loaded = true
@@ -149,29 +149,29 @@ func (p *pod) load(listed map[validator.PublicKey]bool, version string, proposes
 	p.loadedVersion = version
 }
 
-// adopt rebuilds a pod's key assignment after a leader change. It assumes that the previous leader assigned the keys that the
+// rebuildAssignment rebuilds a pod's key assignment after a leader change. It assumes that the previous leader assigned the keys that the
 // pod reports as loaded. A compromised pod could abuse that to claim the whole pool. So beyond the keys that this leader's
 // assignment table gives to the pod, adopt accepts only as many as the pod's key limit.
-func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64) {
+func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
 	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)
-	room := limitOf(m)
+	capacityLeft := maxKeysOf(m)
 	due := false
 	attested := false
 	for key, k := range p.keys {
-		if !table.gives(idOf(m.GetPod()), key) {
-			if room == 0 {
+		if !table.assigns(podIDOf(m.GetPod()), key) {
+			if capacityLeft == 0 {
 				continue
 			}
-			room--
+			capacityLeft--
 		}
-		k.given = true
+		k.assigned = true
 		if !worked && p.work != fsmpb.PoolPod_WORK_FAILED {
 			k.dueFrom = epoch + startEpochs
 		}
 		if !attested && canAttest(view, key[:]) {
 			due = true
-			attested = attestedLately(view, key[:], epoch)
+			attested = attestedRecently(view, key[:], epoch)
 		}
 	}
 	// A pod that worked under the previous leader is assumed to be signing still. The exception is a pod that has active keys,
@@ -180,66 +180,66 @@ func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64
 	p.signing = p.signing || stillSigning
 }
 
-// give records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.
-func (p *pod) give(keys map[validator.PublicKey]bool, epoch, proposesFrom uint64) {
+// assign records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.
+func (p *podRecord) assign(keys map[validator.PublicKey]bool, epoch, proposesFrom uint64) {
 	for key := range keys {
-		if k := p.key(key); !k.given {
-			k.given = true
+		if k := p.key(key); !k.assigned {
+			k.assigned = true
 			k.dueFrom = epoch + startEpochs
 			// A key that returns to the pod can be removed and added between two reports.
 			k.proposesFrom = proposesFrom
 		}
 	}
 	for key, k := range p.keys {
-		if k.given && !keys[key] {
-			k.given = false
+		if k.assigned && !keys[key] {
+			k.assigned = false
 			k.allowedUntil = epoch + graceEpochs
 			k.forgetSignatures()
 		}
-		if !k.given && !k.loaded && epoch >= k.allowedUntil {
+		if !k.assigned && !k.loaded && epoch >= k.allowedUntil {
 			delete(p.keys, key)
 		}
 	}
 }
 
-// hasLoadedAnswer reports whether the pod's client has loaded all keys that the leader last assigned to it.
-func (p *pod) hasLoadedAnswer() bool {
-	if p.loadedVersion != "" && p.answer.loadedAt == p.loadedVersion {
+// hasLoadedChoice reports whether the pod's client has loaded all keys that the leader last assigned to it.
+func (p *podRecord) hasLoadedChoice() bool {
+	if p.loadedVersion != "" && p.choice.loadedAt == p.loadedVersion {
 		return true
 	}
-	for _, key := range p.answer.keys {
+	for _, key := range p.choice.keys {
 		if !p.keys[key].isLoaded() {
 			return false
 		}
 	}
-	p.answer.loadedAt = p.loadedVersion
+	p.choice.loadedAt = p.loadedVersion
 	return true
 }
 
-// attest records that the remote signer has answered the pod's requests to sign attestations with these keys.
-func (p *pod) attest(keys []validator.PublicKey, epoch uint64, signed bool) {
+// recordAttestations records that the remote signer has answered the pod's requests to sign attestations with these keys.
+func (p *podRecord) recordAttestations(keys []validator.PublicKey, epoch uint64, signed bool) {
 	p.results.Failed = false
 	p.work = fsmpb.PoolPod_WORK_WORKING
 	p.signing = true
 	p.attestedBefore = max(p.attestedBefore, epoch+1)
 	for _, key := range keys {
-		if k := p.keys[key]; k != nil && k.given {
-			k.attest(epoch, signed)
+		if k := p.keys[key]; k != nil && k.assigned {
+			k.recordAttestation(epoch, signed)
 		}
 	}
 }
 
-// propose records that the remote signer has answered the pod's request to sign a block. A slot has only one proposer.
-func (p *pod) propose(keys []validator.PublicKey, slot uint64, signed bool) {
+// recordProposal records that the remote signer has answered the pod's request to sign a block. A slot has only one proposer.
+func (p *podRecord) recordProposal(keys []validator.PublicKey, slot uint64, signed bool) {
 	if len(keys) > 0 && !p.blocks[slot].signed {
-		p.blocks[slot] = askedBlock{keys[0], signed}
+		p.blocks[slot] = blockRequest{keys[0], signed}
 	}
 }
 
-// sync records that the remote signer has answered the pod's requests to sign sync committee messages with these keys.
-func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
+// recordSyncMessages records that the remote signer has answered the pod's requests to sign sync committee messages with these keys.
+func (p *podRecord) recordSyncMessages(keys []validator.PublicKey, epoch uint64) {
 	for _, key := range keys {
-		if k := p.keys[key]; k != nil && k.given {
+		if k := p.keys[key]; k != nil && k.assigned {
 			k.syncsUntil = max(k.syncsUntil, epoch+2)
 		}
 	}
@@ -247,7 +247,7 @@ func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 
 // endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so, the pod stops counting as
 // signing. It is also marked as failed if the fault is its own: other pods of its pool did attest, or it has missed a fork.
-func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (failed bool) {
+func (p *podRecord) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (failed bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
 		return false
 	}
@@ -259,9 +259,9 @@ func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (failed 
 	return failed
 }
 
-func (p *pod) hasDueKey(view *fsm.View, epoch uint64) bool {
+func (p *podRecord) hasDueKey(view *fsm.View, epoch uint64) bool {
 	for key, k := range p.keys {
-		if k.given && k.dueFrom <= epoch && canAttest(view, key[:]) {
+		if k.assigned && k.dueFrom <= epoch && canAttest(view, key[:]) {
 			return true
 		}
 	}

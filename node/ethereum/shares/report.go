@@ -86,7 +86,7 @@ func (r *Report) loadedOfPool(view *fsm.View, pool uint32) map[validator.PublicK
 // The leader falls back on this claim if the pod signs through a member of an older version, because such a member does not
 // report what it has signed. The claim keeps the pod from counting as idle, but does not prove that the pod has taken over
 // any key.
-func (r *Report) claimsAttestation(p *pod) bool {
+func (r *Report) claimsAttestation(p *podRecord) bool {
 	if !r.Attested {
 		return false
 	}

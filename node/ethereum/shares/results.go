@@ -20,8 +20,8 @@ const (
 	votesPerLock = 1000
 )
 
-// askedBlock is a request for a block that was signed, or lost the race.
-type askedBlock struct {
+// blockRequest is a request for a block that was signed, or lost the race.
+type blockRequest struct {
 	key    validator.PublicKey
 	signed bool
 }
@@ -35,10 +35,10 @@ func (s *Shares) RecordChain(e *results.Epoch) {
 	if t == nil {
 		return
 	}
-	votes := map[*pod]results.VoteCounts{}
-	for pool, table := range s.recent() {
-		for some := range slices.Chunk(e.Votes[pool], votesPerLock) {
-			t.countVotes(table, e.Number, some, votes)
+	votes := map[*podRecord]results.VoteCounts{}
+	for pool, table := range s.recentTables() {
+		for chunk := range slices.Chunk(e.Votes[pool], votesPerLock) {
+			t.countVotes(table, e.Number, chunk, votes)
 		}
 	}
 	t.mu.Lock()
@@ -63,12 +63,12 @@ func (s *Shares) RecordChain(e *results.Epoch) {
 }
 
 // countVotes counts each vote for the pods that got its signature.
-func (t *tracker) countVotes(table *table, epoch uint64, votes []results.KeyVote, counts map[*pod]results.VoteCounts) {
+func (t *podTracker) countVotes(table *assignmentTable, epoch uint64, votes []results.KeyVote, counts map[*podRecord]results.VoteCounts) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, v := range votes {
 		for _, m := range table.ownersOf(*v.Key) {
-			if p := t.pods[idOf(m.GetPod())]; p != nil && p.keys[*v.Key].gotVoteSigned(epoch) {
+			if p := t.pods[podIDOf(m.GetPod())]; p != nil && p.keys[*v.Key].gotVoteSigned(epoch) {
 				sum := counts[p]
 				sum.Add(v.Vote)
 				counts[p] = sum
@@ -77,7 +77,7 @@ func (t *tracker) countVotes(table *table, epoch uint64, votes []results.KeyVote
 	}
 }
 
-func (t *tracker) copiesOf(proposal results.Proposal) (c results.Copies) {
+func (t *podTracker) copiesOf(proposal results.Proposal) (c results.Copies) {
 	for _, p := range t.pods {
 		switch asked := p.blocks[proposal.Slot]; {
 		case asked.key == proposal.Key && asked.signed:
@@ -92,11 +92,11 @@ func (t *tracker) copiesOf(proposal results.Proposal) (c results.Copies) {
 }
 
 // owesDuties reports whether the pod had to do all duties of the key in an epoch, and the leader would have heard of them.
-func (p *pod) owesDuties(k *podKey, epoch uint64) bool {
-	return k != nil && k.given && max(p.steadyFrom, k.dueFrom, k.proposesFrom) <= epoch
+func (p *podRecord) owesDuties(k *podKey, epoch uint64) bool {
+	return k != nil && k.assigned && max(p.steadyFrom, k.dueFrom, k.proposesFrom) <= epoch
 }
 
-func (p *pod) countSync(e *results.Epoch) (due, asked int64) {
+func (p *podRecord) countSync(e *results.Epoch) (due, asked int64) {
 	for _, key := range e.Synced {
 		k := p.keys[key]
 		if !p.owesDuties(k, e.Number) {
@@ -111,21 +111,21 @@ func (p *pod) countSync(e *results.Epoch) (due, asked int64) {
 }
 
 // endEpoch evaluates an epoch that has just ended by the pod's requests alone.
-func (t *tracker) endEpoch(view *fsm.View, p *pod, epoch uint64, othersWorked bool) {
+func (t *podTracker) endEpoch(view *fsm.View, p *podRecord, epoch uint64, othersWorked bool) {
 	if p.endEpoch(view, epoch, othersWorked) {
 		p.results.Fail(t.cfg.GenesisTime.Add(time.Duration(epoch) * t.epoch)) //nolint:gosec // the present
 	}
 	p.countKeys(view, epoch)
-	maps.DeleteFunc(p.blocks, func(slot uint64, _ askedBlock) bool { return t.epochOf(slot)+rememberedEpochs <= epoch })
+	maps.DeleteFunc(p.blocks, func(slot uint64, _ blockRequest) bool { return t.epochOf(slot)+rememberedEpochs <= epoch })
 }
 
-func (p *pod) countKeys(view *fsm.View, epoch uint64) {
+func (p *podRecord) countKeys(view *fsm.View, epoch uint64) {
 	var inUse, unused int64
 	for key, k := range p.keys {
 		switch {
 		case k.attestsIn(epoch + 1):
 			inUse++
-		case !k.given, !canAttest(view, key[:]):
+		case !k.assigned, !canAttest(view, key[:]):
 			k.unusedEpochs = 0
 		case p.owesDuties(k, epoch) && attestedSince(view, key[:], epoch):
 			k.unusedEpochs = min(k.unusedEpochs+1, startEpochs)

@@ -38,11 +38,11 @@ type Shares struct {
 	computing sync.Mutex
 	tables    atomic.Pointer[tables]
 	journal   journal
-	tracker   atomic.Pointer[tracker] // nil unless this node leads
+	tracker   atomic.Pointer[podTracker] // nil unless this node leads
 }
 
 type tables struct {
-	byPool map[uint32]*table
+	byPool map[uint32]*assignmentTable
 	// changes signals any state change that affects the assignment of keys.
 	changes    fsm.Changes
 	podChanges podChanges
@@ -78,16 +78,16 @@ func New(cfg Config) *Shares {
 // before the next call. Call it after state changes: the node remembers a pod's former keys only from assignments that it has
 // computed.
 func (s *Shares) Update() time.Duration {
-	s.current()
+	s.currentTables()
 	return s.tables.Load().reusedUntil.Sub(s.cfg.Now())
 }
 
-// recent returns each pool's table of key assignments. The tables of large pools can lag a few seconds behind the state. That
+// recentTables returns each pool's table of key assignments. The tables of large pools can lag a few seconds behind the state. That
 // saves a node from dividing their keys again after every command.
-func (s *Shares) recent() map[uint32]*table {
+func (s *Shares) recentTables() map[uint32]*assignmentTable {
 	t := s.tables.Load()
 	if t == nil {
-		return s.current()
+		return s.currentTables()
 	}
 	now := s.cfg.Now()
 	reusedUntil := t.reusedUntil
@@ -97,10 +97,10 @@ func (s *Shares) recent() map[uint32]*table {
 	if now.Before(reusedUntil) {
 		return t.byPool
 	}
-	return s.current()
+	return s.currentTables()
 }
 
-func (s *Shares) current() map[uint32]*table {
+func (s *Shares) currentTables() map[uint32]*assignmentTable {
 	if t := s.tables.Load(); t != nil && !t.changes.Happened() {
 		return t.byPool
 	}
@@ -111,7 +111,7 @@ func (s *Shares) current() map[uint32]*table {
 		return old.byPool
 	}
 	view := s.cfg.View()
-	next := &tables{byPool: map[uint32]*table{}, changes: view.WatchShares(), podChanges: podChanges{next: view.WatchPoolPods()}}
+	next := &tables{byPool: map[uint32]*assignmentTable{}, changes: view.WatchShares(), podChanges: podChanges{next: view.WatchPoolPods()}}
 	keys := 0
 	for pool := range view.Pools() {
 		if pods := slices.Collect(view.PoolPods(pool.GetId())); pool.GetSettings().GetCopies() > 0 || len(pods) > 0 {
@@ -125,31 +125,31 @@ func (s *Shares) current() map[uint32]*table {
 	return next.byPool
 }
 
-func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *table) *table {
+func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *assignmentTable) *assignmentTable {
 	keys := slices.Collect(view.SharedKeys(pool.GetId()))
 	copies := int(pool.GetSettings().GetCopies())
 	groups := pool.GetSettings().GetGroups()
 	ready := slices.DeleteFunc(slices.Clone(pods), func(m *fsmpb.PoolPod) bool { return !isReady(m) })
-	if old != nil && old.copies == copies && slices.Equal(old.groups, groups) && slices.EqualFunc(old.ready, ready, sameSeat) &&
+	if old != nil && old.copies == copies && slices.Equal(old.groups, groups) && slices.EqualFunc(old.ready, ready, sameAssignmentInputs) &&
 		slices.EqualFunc(old.keys, keys, bytes.Equal) {
 		return old
 	}
-	t := divide(keys, ready, copies, groups)
+	t := assignKeys(keys, ready, copies, groups)
 	if old == nil {
 		return t
 	}
 	now := s.cfg.Now()
 	t.former = map[podID]map[validator.PublicKey]time.Time{}
 	for _, m := range pods {
-		id := idOf(m.GetPod())
+		id := podIDOf(m.GetPod())
 		former := map[validator.PublicKey]time.Time{}
 		for key, at := range old.former[id] {
-			if s.isRecent(at, now) {
+			if s.isRecentlyReassigned(at, now) {
 				former[key] = at
 			}
 		}
 		for _, key := range old.shares[id] {
-			if !t.gives(id, validator.PublicKey(key)) {
+			if !t.assigns(id, validator.PublicKey(key)) {
 				former[validator.PublicKey(key)] = now
 			}
 		}
@@ -158,29 +158,31 @@ func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod
 	return t
 }
 
-// sameSeat reports whether two records of a pod lead to the same assignment of keys. Of the pod's status, it compares only
+// sameAssignmentInputs reports whether two records of a pod lead to the same assignment of keys. Of the pod's status, it compares only
 // whether the pod has failed, because a new pod and a working pod get the same keys.
-func sameSeat(a, b *fsmpb.PoolPod) bool {
-	return idOf(a.GetPod()) == idOf(b.GetPod()) && a.GetNode() == b.GetNode() && a.GetGroup() == b.GetGroup() &&
+func sameAssignmentInputs(a, b *fsmpb.PoolPod) bool {
+	return podIDOf(a.GetPod()) == podIDOf(b.GetPod()) && a.GetNode() == b.GetNode() && a.GetGroup() == b.GetGroup() &&
 		a.GetMaxKeys() == b.GetMaxKeys() && hasFailed(a) == hasFailed(b)
 }
 
-// isRecent reports whether a key was reassigned so recently that its new pod may not be using it yet.
-func (s *Shares) isRecent(at, now time.Time) bool { return now.Sub(at) < startEpochs*s.epoch }
+// isRecentlyReassigned reports whether a key was reassigned so recently that its new pod may not be using it yet.
+func (s *Shares) isRecentlyReassigned(at, now time.Time) bool {
+	return now.Sub(at) < startEpochs*s.epoch
+}
 
 // isOrWasInShare reports whether the key is assigned to the pod, or was until recently. While a key moves to another pod, its
 // former pod can still ask for signatures. Counting the key for that pod too saves an access check with the leader.
 func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool {
-	id := idOf(m.GetPod())
-	allows := func(t *table) bool {
-		return t != nil && (t.gives(id, key) || s.isRecent(t.former[id][key], s.cfg.Now()))
+	id := podIDOf(m.GetPod())
+	allows := func(t *assignmentTable) bool {
+		return t != nil && (t.assigns(id, key) || s.isRecentlyReassigned(t.former[id][key], s.cfg.Now()))
 	}
 	// Try the cached table first, because recomputing a large table would delay the signature too long.
 	last := s.tables.Load()
 	if last != nil && allows(last.byPool[m.GetPool()]) {
 		return true
 	}
-	return allows(s.recent()[m.GetPool()])
+	return allows(s.recentTables()[m.GetPool()])
 }
 
 // Of returns the keys that a shared pool assigns to the pod. Callers must not change them. In a large pool they can be a few
@@ -189,7 +191,7 @@ func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 	if s == nil || m == nil {
 		return nil
 	}
-	return s.recent()[m.GetPool()].shareOf(m)
+	return s.recentTables()[m.GetPool()].shareOf(m)
 }
 
 func (s *Shares) slotAt(now time.Time) uint64 {

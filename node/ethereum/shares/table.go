@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// table says which keys of one shared pool are assigned to which pods. It is immutable.
-type table struct {
+// assignmentTable says which keys of one shared pool are assigned to which pods. It is immutable.
+type assignmentTable struct {
 	copies int
 	groups []string
 	keys   [][]byte
@@ -31,7 +31,7 @@ type table struct {
 }
 
 // owners lists the pods to which a key is assigned: first its regular pods, then those that stand in for failed pods. Each entry
-// is an index into table.ready, plus one. Unused entries at the end are 0.
+// is an index into assignmentTable.ready, plus one. Unused entries at the end are 0.
 type owners [2 * fsm.MaxCopies]uint16
 
 func (o *owners) list() []uint16 {
@@ -43,7 +43,7 @@ func (o *owners) list() []uint16 {
 
 type podID struct{ namespace, name, uid string }
 
-func idOf(p *fsmpb.Pod) podID { return podID{p.GetNamespace(), p.GetName(), p.GetUid()} }
+func podIDOf(p *fsmpb.Pod) podID { return podID{p.GetNamespace(), p.GetName(), p.GetUid()} }
 
 func (id podID) String() string { return id.namespace + "/" + id.name + "/" + id.uid }
 
@@ -55,74 +55,74 @@ func isReady(m *fsmpb.PoolPod) bool { return m.GetState() == fsmpb.PoolPod_STATE
 
 func hasFailed(m *fsmpb.PoolPod) bool { return m.GetWork() == fsmpb.PoolPod_WORK_FAILED }
 
-func limitOf(m *fsmpb.PoolPod) int { return cmp.Or(int(m.GetMaxKeys()), math.MaxInt) }
+func maxKeysOf(m *fsmpb.PoolPod) int { return cmp.Or(int(m.GetMaxKeys()), math.MaxInt) }
 
-// divide assigns each key to the ready pods with the highest scores (rendezvous hashing), skipping pods that are full. It then
+// assignKeys assigns each key to the ready pods with the highest scores (rendezvous hashing), skipping pods that are full. It then
 // assigns the keys of failed pods to other pods as well. Members of different versions must agree on the result, so a change
 // needs a new feature level.
-func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) *table {
-	t := &table{
+func assignKeys(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) *assignmentTable {
+	t := &assignmentTable{
 		copies: copies, groups: groups, keys: keys, ready: ready, owners: make(map[validator.PublicKey]owners, len(keys)),
 		shares: make(map[podID][][]byte, len(ready)), ownCount: make(map[podID]int, len(ready)),
 	}
 	t.byNamespace = sync.OnceValue(t.countByNamespace)
-	seats := t.seats()
+	candidates := t.candidates()
 	all := make([]owners, len(keys))
-	t.fill(seats, all)
+	t.assignCopies(candidates, all)
 	for i, m := range ready {
-		t.ownCount[idOf(m.GetPod())] = len(seats[i].keys)
-		seats[i].ignored = hasFailed(m)
+		t.ownCount[podIDOf(m.GetPod())] = len(candidates[i].keys)
+		candidates[i].ignored = hasFailed(m)
 	}
 	if slices.ContainsFunc(ready, hasFailed) {
-		t.fill(seats, all)
+		t.assignCopies(candidates, all)
 	}
 	for i, key := range keys {
 		t.owners[validator.PublicKey(key)] = all[i]
 	}
 	for i, m := range ready {
-		t.shares[idOf(m.GetPod())] = seats[i].keys
+		t.shares[podIDOf(m.GetPod())] = candidates[i].keys
 	}
 	return t
 }
 
-// fill assigns keys to pods until each key has t.copies pods. A pod whose seat is marked as ignored (a failed pod) gets no
+// assignCopies assigns keys to pods until each key has t.copies pods. A candidate that is marked as ignored (a failed pod) gets no
 // further keys, and does not count toward that number. Every key gets its first pod before any key gets a second.
-func (t *table) fill(seats []seat, all []owners) {
-	taken := make([]*seat, 0, fsm.MaxCopies)
-	for round := range min(t.copies, len(seats)) {
+func (t *assignmentTable) assignCopies(candidates []candidate, all []owners) {
+	taken := make([]*candidate, 0, fsm.MaxCopies)
+	for round := range min(t.copies, len(candidates)) {
 		for i, key := range t.keys {
 			has := all[i].list()
 			taken = taken[:0]
 			for _, owner := range has {
-				if !seats[owner-1].ignored {
-					taken = append(taken, &seats[owner-1])
+				if !candidates[owner-1].ignored {
+					taken = append(taken, &candidates[owner-1])
 				}
 			}
 			if len(taken) != round {
 				continue
 			}
-			if best := choose(seats, hash(key), taken); best >= 0 {
+			if best := chooseCandidate(candidates, hash(key), taken); best >= 0 {
 				all[i][len(has)] = uint16(best) + 1 //nolint:gosec // at most fsm.MaxPoolPods
-				seats[best].room--
-				seats[best].keys = append(seats[best].keys, key)
+				candidates[best].capacityLeft--
+				candidates[best].keys = append(candidates[best].keys, key)
 			}
 		}
 	}
 }
 
-// seat is the working data that divide keeps for one ready pod.
-type seat struct {
+// candidate is the working data that assignKeys keeps for one ready pod.
+type candidate struct {
 	hash uint64
 	// group and node are numeric IDs for the pod's group and Kubernetes node. The ID of a group or node is the index of its
-	// first pod in table.ready.
-	group, node int
-	room        int
-	ignored     bool
-	keys        [][]byte
+	// first pod in assignmentTable.ready.
+	group, node  int
+	capacityLeft int
+	ignored      bool
+	keys         [][]byte
 }
 
-func (t *table) seats() []seat {
-	seats := make([]seat, len(t.ready))
+func (t *assignmentTable) candidates() []candidate {
+	candidates := make([]candidate, len(t.ready))
 	for i, m := range t.ready {
 		p := m.GetPod()
 		sameGroup := func(other *fsmpb.PoolPod) bool { return t.groupOf(other) == t.groupOf(m) }
@@ -130,16 +130,16 @@ func (t *table) seats() []seat {
 			sameName := m.GetNode() != "" && other.GetNode() == m.GetNode()
 			return other == m || sameName
 		}
-		seats[i] = seat{
-			hash: mix(hash([]byte(p.FullName() + "/" + p.GetUid()))), room: limitOf(m),
+		candidates[i] = candidate{
+			hash: mix(hash([]byte(p.FullName() + "/" + p.GetUid()))), capacityLeft: maxKeysOf(m),
 			group: slices.IndexFunc(t.ready, sameGroup), node: slices.IndexFunc(t.ready, sameNode),
 		}
 	}
-	return seats
+	return candidates
 }
 
 // groupOf returns the pod's group. Pods that claim none of the pool's groups are together in the group "".
-func (t *table) groupOf(m *fsmpb.PoolPod) string {
+func (t *assignmentTable) groupOf(m *fsmpb.PoolPod) string {
 	if slices.Contains(t.groups, m.GetGroup()) {
 		return m.GetGroup()
 	}
@@ -154,19 +154,19 @@ const (
 	otherGroup = 2
 )
 
-// choose picks the pod that gets the next copy of a key. It returns an index into seats, or -1 if no pod can take the key.
+// chooseCandidate picks the pod that gets the next copy of a key. It returns an index into candidates, or -1 if no pod can take the key.
 // taken lists the pods that already have the key, and choose prefers a pod in another group and on another Kubernetes node
 // than those. The highest rendezvous hash score breaks ties.
-func choose(seats []seat, key uint64, taken []*seat) int {
+func chooseCandidate(candidates []candidate, key uint64, taken []*candidate) int {
 	best := -1
 	bestDistance := -1
 	bestScore := uint64(0)
-	for i := range seats {
-		s := &seats[i]
+	for i := range candidates {
+		s := &candidates[i]
 		// All versions must compute the same score. Feature level 5 defines it without the hash's highest and lowest bit.
 		score := mix(key^s.hash)&^(1<<63) | 1
 		cannotWin := bestDistance == otherGroup+otherNode && score <= bestScore
-		if cannotWin || s.room == 0 || s.ignored || slices.Contains(taken, s) {
+		if cannotWin || s.capacityLeft == 0 || s.ignored || slices.Contains(taken, s) {
 			continue
 		}
 		distance := s.distanceFrom(taken)
@@ -180,7 +180,7 @@ func choose(seats []seat, key uint64, taken []*seat) int {
 	return best
 }
 
-func (s *seat) distanceFrom(taken []*seat) int {
+func (s *candidate) distanceFrom(taken []*candidate) int {
 	distance := otherGroup + otherNode
 	for _, other := range taken {
 		if other.group == s.group {
@@ -207,24 +207,24 @@ func mix(x uint64) uint64 {
 }
 
 // shareOf returns the keys of a pod. The table can be nil.
-func (t *table) shareOf(m *fsmpb.PoolPod) [][]byte {
+func (t *assignmentTable) shareOf(m *fsmpb.PoolPod) [][]byte {
 	if t == nil {
 		return nil
 	}
-	return t.shares[idOf(m.GetPod())]
+	return t.shares[podIDOf(m.GetPod())]
 }
 
-// reflects reports whether the table was computed with the pod in its present state.
-func (t *table) reflects(m *fsmpb.PoolPod) bool {
+// isCurrentFor reports whether the table was computed with the pod in its present state.
+func (t *assignmentTable) isCurrentFor(m *fsmpb.PoolPod) bool {
 	if isReady(m) {
-		return slices.ContainsFunc(t.ready, func(seated *fsmpb.PoolPod) bool { return sameSeat(seated, m) })
+		return slices.ContainsFunc(t.ready, func(seated *fsmpb.PoolPod) bool { return sameAssignmentInputs(seated, m) })
 	}
-	_, seated := t.ownCount[idOf(m.GetPod())]
+	_, seated := t.ownCount[podIDOf(m.GetPod())]
 	return !seated
 }
 
 // ownersOf returns the pods to which the key is assigned.
-func (t *table) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
+func (t *assignmentTable) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
 	o := t.owners[key]
 	for _, owner := range o.list() {
 		pods = append(pods, t.ready[owner-1])
@@ -232,22 +232,22 @@ func (t *table) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
 	return pods
 }
 
-// responsible returns the pods that should have the key and have not failed, as indexes into t.ready.
-func (t *table) responsible(key validator.PublicKey) (seats []int) {
+// responsiblePods returns the pods that should have the key and have not failed, as indexes into t.ready.
+func (t *assignmentTable) responsiblePods(key validator.PublicKey) (candidates []int) {
 	o := t.owners[key]
 	for _, owner := range o.list() {
 		if !hasFailed(t.ready[owner-1]) {
-			seats = append(seats, int(owner)-1)
+			candidates = append(candidates, int(owner)-1)
 		}
 	}
-	return seats
+	return candidates
 }
 
-// gives reports whether the table assigns the key to the pod. The table can be nil.
-func (t *table) gives(pod podID, key validator.PublicKey) bool {
+// assigns reports whether the table assigns the key to the pod. The table can be nil.
+func (t *assignmentTable) assigns(pod podID, key validator.PublicKey) bool {
 	if t == nil {
 		return false
 	}
 	o := t.owners[key]
-	return slices.ContainsFunc(o.list(), func(owner uint16) bool { return idOf(t.ready[owner-1].GetPod()) == pod })
+	return slices.ContainsFunc(o.list(), func(owner uint16) bool { return podIDOf(t.ready[owner-1].GetPod()) == pod })
 }

@@ -42,18 +42,18 @@ func TestEveryKeyHasItsCopies(t *testing.T) {
 		n := rapid.IntRange(0, 7).Draw(t, "pods")
 		nodes := rapid.IntRange(1, 4).Draw(t, "nodes")
 		limit := rapid.Uint32Range(0, 20).Draw(t, "limit")
-		table := divide(keys, testPods(n, nodes, limit), copies, nil)
+		table := assignKeys(keys, testPods(n, nodes, limit), copies, nil)
 		unserved := 0
 		for _, key := range keys {
 			pods := map[podID]bool{}
-			machines := map[string]bool{}
+			nodeNames := map[string]bool{}
 			for _, owner := range table.owners[validator.PublicKey(key)] {
 				if owner > 0 {
 					m := table.ready[owner-1]
-					require.False(t, pods[idOf(m.GetPod())], "twice on one pod")
-					require.Contains(t, table.shares[idOf(m.GetPod())], key)
-					pods[idOf(m.GetPod())] = true
-					machines[m.GetNode()] = true
+					require.False(t, pods[podIDOf(m.GetPod())], "twice on one pod")
+					require.Contains(t, table.shares[podIDOf(m.GetPod())], key)
+					pods[podIDOf(m.GetPod())] = true
+					nodeNames[m.GetNode()] = true
 				}
 			}
 			if len(pods) == 0 {
@@ -61,7 +61,7 @@ func TestEveryKeyHasItsCopies(t *testing.T) {
 			}
 			if limit == 0 {
 				require.Len(t, pods, min(copies, n))
-				require.Len(t, machines, min(copies, n, nodes))
+				require.Len(t, nodeNames, min(copies, n, nodes))
 			}
 		}
 		for _, share := range table.shares {
@@ -79,8 +79,8 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 	keys := testKeys(100_000)
 	for copies := 1; copies <= 2; copies++ {
 		all := testPods(pods+1, 10, 0)
-		before := divide(keys, all[:pods], copies, nil)
-		after := divide(keys, all, copies, nil)
+		before := assignKeys(keys, all[:pods], copies, nil)
+		after := assignKeys(keys, all, copies, nil)
 		mean := float64(copies*len(keys)) / pods
 		moved := 0
 		farthest := 0.0
@@ -89,7 +89,7 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 				farthest = max(farthest, math.Abs(float64(len(old))/mean-1))
 			}
 			for _, key := range share {
-				if !before.gives(id, validator.PublicKey(key)) {
+				if !before.assigns(id, validator.PublicKey(key)) {
 					moved++
 				}
 			}
@@ -113,32 +113,32 @@ func TestExtraCopiesAndGroups(t *testing.T) {
 		for _, m := range pods {
 			m.Group = rapid.SampledFrom(groups).Draw(t, "group")
 		}
-		before := divide(keys, pods, copies, groups)
-		soundGroups := map[string]bool{}
+		before := assignKeys(keys, pods, copies, groups)
+		faultlessGroups := map[string]bool{}
 		healthy := 0
 		for _, m := range pods {
 			if rapid.Bool().Draw(t, "failed") {
 				m.Work = fsmpb.PoolPod_WORK_FAILED
 				continue
 			}
-			soundGroups[m.GetGroup()] = true
+			faultlessGroups[m.GetGroup()] = true
 			healthy++
 		}
-		after := divide(keys, pods, copies, groups)
+		after := assignKeys(keys, pods, copies, groups)
 		for id, share := range after.shares {
 			require.Equal(t, len(before.shares[id]), after.ownCount[id])
 			require.Subset(t, share, before.shares[id], "a failure takes no key away")
 			require.True(t, limit == 0 || len(share) <= int(limit))
 		}
 		for _, key := range keys {
-			seats := after.responsible(validator.PublicKey(key))
+			seats := after.responsiblePods(validator.PublicKey(key))
 			inGroups := map[string]bool{}
 			for _, seat := range seats {
 				inGroups[pods[seat].GetGroup()] = true
 			}
 			if limit == 0 {
 				require.Len(t, seats, min(copies, healthy))
-				require.Len(t, inGroups, min(copies, len(soundGroups)))
+				require.Len(t, inGroups, min(copies, len(faultlessGroups)))
 			}
 		}
 	})
@@ -148,7 +148,7 @@ func TestExtraCopiesAndGroups(t *testing.T) {
 func TestSharesAreAsEver(t *testing.T) {
 	t.Parallel()
 	keys := testKeys(12)
-	table := divide(keys, testPods(5, 3, 6), 2, nil)
+	table := assignKeys(keys, testPods(5, 3, 6), 2, nil)
 	got := []byte(nil)
 	for _, key := range keys {
 		owners := table.owners[validator.PublicKey(key)]

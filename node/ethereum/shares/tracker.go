@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// leastSilence is the minimum time without a report before a pod counts as silent. It matters on chains with short slots,
+	// minSilence is the minimum time without a report before a pod counts as silent. It matters on chains with short slots,
 	// because pods report only once a second.
-	leastSilence = 3 * time.Second
+	minSilence = 3 * time.Second
 	// dropAfter is the silence after which a pod is removed from its pool. It joins again with its next report.
 	dropAfter  = 10 * time.Minute
 	checkEvery = 250 * time.Millisecond
@@ -36,8 +36,8 @@ type Session interface {
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
-// tracker holds what the leader knows about the pods. Each leadership session has a new one, so all timers restart.
-type tracker struct {
+// podTracker holds what the leader knows about the pods. Each leadership session has a new one, so all timers restart.
+type podTracker struct {
 	*Shares
 
 	session Session
@@ -58,9 +58,9 @@ type tracker struct {
 	// checkedEpoch is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
 	// checked, or skipped because this node observed only part of that epoch.
 	checkedEpoch uint64
-	pods         map[podID]*pod
-	// worked has the epochs in which some pod of a pool has attested.
-	worked map[poolEpoch]bool
+	pods         map[podID]*podRecord
+	// attestedEpochs has the epochs in which some pod of a pool has attested.
+	attestedEpochs map[poolEpoch]bool
 	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way that can affect
 	// [Coverage].
 	changes  uint64
@@ -76,7 +76,7 @@ type poolEpoch struct {
 
 // Run tracks the pods until the session ends.
 func (s *Shares) Run(ctx context.Context, session Session) error {
-	t := s.lead(session)
+	t := s.startTracker(session)
 	defer s.tracker.CompareAndSwap(t, nil)
 	for sleep.For(ctx, checkEvery) == nil {
 		t.check(ctx)
@@ -84,11 +84,11 @@ func (s *Shares) Run(ctx context.Context, session Session) error {
 	return nil
 }
 
-func (s *Shares) lead(session Session) *tracker {
+func (s *Shares) startTracker(session Session) *podTracker {
 	now := s.cfg.Now()
-	t := &tracker{
-		Shares: s, session: session, silence: max(s.slot, leastSilence), began: now, checked: now, checkedEpoch: s.epochAt(now),
-		pods: map[podID]*pod{}, worked: map[poolEpoch]bool{}, coverage: map[uint32]countedCoverage{}, lendable: map[uint32]lendable{},
+	t := &podTracker{
+		Shares: s, session: session, silence: max(s.slot, minSilence), began: now, checked: now, checkedEpoch: s.epochAt(now),
+		pods: map[podID]*podRecord{}, attestedEpochs: map[poolEpoch]bool{}, coverage: map[uint32]countedCoverage{}, lendable: map[uint32]lendable{},
 	}
 	for m := range session.View().AllPoolPods() {
 		t.pod(m, now).inherited = true
@@ -98,20 +98,20 @@ func (s *Shares) lead(session Session) *tracker {
 	return t
 }
 
-func (t *tracker) pod(m *fsmpb.PoolPod, now time.Time) *pod {
-	id := idOf(m.GetPod())
+func (t *podTracker) pod(m *fsmpb.PoolPod, now time.Time) *podRecord {
+	id := podIDOf(m.GetPod())
 	if t.pods[id] == nil {
-		t.pods[id] = &pod{
+		t.pods[id] = &podRecord{
 			lastLive: now, work: m.GetWork(), keys: map[validator.PublicKey]*podKey{},
-			results: Results{Since: now, Failed: hasFailed(m)}, blocks: map[uint64]askedBlock{},
+			results: Results{Since: now, Failed: hasFailed(m)}, blocks: map[uint64]blockRequest{},
 		}
 	}
 	return t.pods[id]
 }
 
 // stateOf returns the leader's in-memory record of a pod, and its state. Only a pod that is out can lack a record.
-func (t *tracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*pod, results.State) {
-	switch p := t.pods[idOf(m.GetPod())]; {
+func (t *podTracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*podRecord, results.State) {
+	switch p := t.pods[podIDOf(m.GetPod())]; {
 	case p == nil, !p.live, p.work == fsmpb.PoolPod_WORK_FAILED, isPodPaused(view, m):
 		return p, results.Out
 	case !p.signing:
@@ -130,14 +130,14 @@ func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= 
 
 // check applies the timeouts of pods and commits the resulting changes. A command that fails is repeated by the next check, so
 // only the first failure of a series is logged.
-func (t *tracker) check(ctx context.Context) {
+func (t *podTracker) check(ctx context.Context) {
 	view := t.session.View()
 	var failure error
-	for _, m := range t.advance(view) {
+	for _, m := range t.applyTimeouts(view) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err := t.set(ctx, view, m, nil); err != nil {
+		if err := t.proposePod(ctx, view, m, nil); err != nil {
 			failure = fmt.Errorf("pod %s: %w", m.GetPod().FullName(), err)
 		}
 	}
@@ -147,9 +147,9 @@ func (t *tracker) check(ctx context.Context) {
 	t.failing = failure != nil
 }
 
-// advance returns updated records for the pods that have become silent or must be removed. After the end of an epoch, it also
+// applyTimeouts returns updated records for the pods that have become silent or must be removed. After the end of an epoch, it also
 // checks which pods failed to attest.
-func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
+func (t *podTracker) applyTimeouts(view *fsm.View) (records []*fsmpb.PoolPod) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
@@ -163,11 +163,11 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 	if epochEnded {
 		t.checkedEpoch++
 		t.changes++
-		maps.DeleteFunc(t.worked, func(e poolEpoch, _ bool) bool { return e.epoch < t.checkedEpoch })
+		maps.DeleteFunc(t.attestedEpochs, func(e poolEpoch, _ bool) bool { return e.epoch < t.checkedEpoch })
 	}
 	known := map[podID]bool{}
 	for m := range view.AllPoolPods() {
-		known[idOf(m.GetPod())] = true
+		known[podIDOf(m.GetPod())] = true
 		p := t.pod(m, now)
 		if stalled && p.live {
 			p.lastLive = now
@@ -180,16 +180,16 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 			p.steadyFrom = t.firstProposalEpoch(now)
 		}
 		if epochEnded {
-			t.endEpoch(view, p, t.checkedEpoch, t.worked[poolEpoch{m.GetPool(), t.checkedEpoch}])
+			t.endEpoch(view, p, t.checkedEpoch, t.attestedEpochs[poolEpoch{m.GetPool(), t.checkedEpoch}])
 		}
 	}
-	maps.DeleteFunc(t.pods, func(id podID, p *pod) bool { return !known[id] && now.Sub(p.lastLive) > t.silence })
+	maps.DeleteFunc(t.pods, func(id podID, p *podRecord) bool { return !known[id] && now.Sub(p.lastLive) > t.silence })
 	return records
 }
 
 // presence returns the state that a pod should have, given the time since its last report. STATE_UNSPECIFIED means that the pod
 // must be removed from its pool.
-func (t *tracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *pod, now time.Time) fsmpb.PoolPod_State {
+func (t *podTracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *podRecord, now time.Time) fsmpb.PoolPod_State {
 	switch silent := now.Sub(p.lastLive); {
 	case silent > dropAfter, !fsm.AllowsNamespace(view.PoolByID(m.GetPool()), m.GetPod().GetNamespace()):
 		return fsmpb.PoolPod_STATE_UNSPECIFIED
@@ -201,8 +201,8 @@ func (t *tracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *pod, now time.Ti
 	}
 }
 
-// set writes the pod's record m to the replicated state. If m.State is unspecified, it removes the pod from its pool instead.
-func (t *tracker) set(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by *fsmpb.Caller) error {
+// proposePod writes the pod's record m to the replicated state. If m.State is unspecified, it removes the pod from its pool instead.
+func (t *podTracker) proposePod(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by *fsmpb.Caller) error {
 	body := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: m}
 	// The command identifies the pool by name, so the numeric ID is cleared.
 	m.Pool = 0
@@ -230,10 +230,10 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 		}
 		p := t.pod(m, t.cfg.Now())
 		if a.Kind == SyncMessage {
-			p.sync(a.Keys, a.Epoch)
+			p.recordSyncMessages(a.Keys, a.Epoch)
 		}
 		if a.Kind == Block {
-			p.propose(a.Keys, a.Slot, a.Signed)
+			p.recordProposal(a.Keys, a.Slot, a.Signed)
 		}
 		if a.Kind == outdatedAttestation {
 			p.outdatedBefore = max(p.outdatedBefore, a.Epoch+1)
@@ -242,8 +242,8 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 			if !p.signing {
 				t.changes++
 			}
-			p.attest(a.Keys, a.Epoch, a.Signed)
-			t.worked[poolEpoch{m.GetPool(), a.Epoch}] = true
+			p.recordAttestations(a.Keys, a.Epoch, a.Signed)
+			t.attestedEpochs[poolEpoch{m.GetPool(), a.Epoch}] = true
 		}
 	}
 	return nil
@@ -258,7 +258,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	}
 	view := t.session.View()
 	if r.Pool == "" {
-		return s.allocated(view, r)
+		return s.fixedShare(view, r)
 	}
 	if refusal := view.RefusePoolPod(r.Pool, r.Pod); refusal != nil {
 		return Share{}, refusal
@@ -274,7 +274,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 		}
 		m = &fsmpb.PoolPod{Pool: pool.GetId(), Pod: r.Pod}
 	}
-	next := t.note(view, m, r)
+	next := t.applyReport(view, m, r)
 	by := r.Caller
 	claimed := next.GetState() != m.GetState() || next.GetGroup() != m.GetGroup()
 	if !claimed {
@@ -282,20 +282,20 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 		by = nil
 	}
 	if claimed || next.GetWork() != m.GetWork() {
-		if err := t.set(ctx, view, next, by); err != nil {
+		if err := t.proposePod(ctx, view, next, by); err != nil {
 			return Share{}, err
 		}
 	}
-	return t.answer(ctx, pool, r), nil
+	return t.shareFor(ctx, pool, r), nil
 }
 
 // join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if the name is still taken.
-func (t *tracker) join(ctx context.Context, view *fsm.View, r *Report) error {
+func (t *podTracker) join(ctx context.Context, view *fsm.View, r *Report) error {
 	for m := range view.PoolPodsNamed(r.Pod.GetNamespace(), r.Pod.GetName()) {
 		if m.GetState() != fsmpb.PoolPod_STATE_SILENT {
 			continue
 		}
-		if err := t.set(ctx, view, &fsmpb.PoolPod{Pool: m.GetPool(), Pod: m.GetPod()}, r.Caller); err != nil {
+		if err := t.proposePod(ctx, view, &fsmpb.PoolPod{Pool: m.GetPool(), Pod: m.GetPod()}, r.Caller); err != nil {
 			return err
 		}
 	}
@@ -304,13 +304,13 @@ func (t *tracker) join(ctx context.Context, view *fsm.View, r *Report) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.pods, idOf(r.Pod))
+	delete(t.pods, podIDOf(r.Pod))
 	return nil
 }
 
-// note applies a pod's report to the leader's memory, and returns the pod's new record for the replicated state.
-func (t *tracker) note(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolPod {
-	table := t.recent()[m.GetPool()]
+// applyReport applies a pod's report to the leader's memory, and returns the pod's new record for the replicated state.
+func (t *podTracker) applyReport(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolPod {
+	table := t.recentTables()[m.GetPool()]
 	listed := r.loadedOfPool(view, m.GetPool())
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -318,15 +318,15 @@ func (t *tracker) note(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolP
 	p := t.pod(m, now)
 	next := &fsmpb.PoolPod{Pool: m.GetPool(), Pod: r.Pod, State: p.recordState(r.State, now), Node: r.Node, MaxKeys: r.MaxKeys}
 	if r.LoadedVersion != p.loadedVersion && (len(r.Loaded) > 0 || r.LoadedVersion == "") {
-		p.load(listed, r.LoadedVersion, t.firstProposalEpoch(now))
+		p.recordLoaded(listed, r.LoadedVersion, t.firstProposalEpoch(now))
 		t.changes++
 	}
 	if p.inherited && p.live && r.LoadedVersion == p.loadedVersion {
-		p.adopt(view, table, m, t.epochAt(now))
+		p.rebuildAssignment(view, table, m, t.epochAt(now))
 		t.changes++
 	}
 	if !r.SendsAnswers && !recordsWork(view) && r.claimsAttestation(p) {
-		p.attest(nil, t.epochAt(now), false)
+		p.recordAttestations(nil, t.epochAt(now), false)
 	}
 	if !r.SendsBlocks {
 		p.steadyFrom = t.firstProposalEpoch(now)

@@ -27,12 +27,12 @@ func TestScalingMissesNoDuty(t *testing.T) {
 			w.newLeader() // in the middle of the handover
 			w.run(2)
 			require.True(t, third.share.Ready && fourth.share.Ready)
-			w.requireAtRest(copies)
+			w.requireSteady(copies)
 			w.pods[0].state = Leaving
 			fourth.state = Leaving
 			w.run(3)
 			require.True(t, w.pods[0].dead && fourth.dead, "they have left")
-			w.requireAtRest(copies)
+			w.requireSteady(copies)
 			require.Zero(t, w.missed)
 		}
 	}
@@ -93,7 +93,7 @@ func TestClientThatCannotSignTakesNothing(t *testing.T) {
 		bad.broken = false
 		w.run(2)
 		require.True(t, bad.share.Ready)
-		w.requireAtRest(1)
+		w.requireSteady(1)
 		require.Zero(t, w.missed)
 	}
 }
@@ -133,14 +133,14 @@ func TestFailedPodProposesIfTheOtherLosesBlocks(t *testing.T) {
 	w := newWorld(t, 2)
 	w.pods[0].broken = true
 	w.run(3)
-	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 2
+	w.tracker.pods[podIDOf(w.pods[1].pod)].results.Lost.Count = 2
 	require.NoError(t, w.check(w.pods[0], w.pods[0].anyKey(), Block))
 }
 
 func TestLeavingPodWaitsForOneThatProposes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
-	w.tracker.pods[idOf(w.pods[1].pod)].results.Lost.Count = 2
+	w.tracker.pods[podIDOf(w.pods[1].pod)].results.Lost.Count = 2
 	w.pods[0].state = Leaving
 	w.run(1)
 	require.False(t, w.pods[0].share.Covered)
@@ -164,7 +164,7 @@ func TestNoPodFailsWhileNoPodWorks(t *testing.T) {
 		require.Equal(t, "ready", w.stateOf(c))
 		c.broken = false
 	}
-	w.requireAtRest(1)
+	w.requireSteady(1)
 }
 
 func TestPausedPodIsNoCopy(t *testing.T) {
@@ -208,7 +208,7 @@ func TestSyncCommitteeDutyIsHandedOverToo(t *testing.T) {
 	require.Len(t, w.pods[0].from, len(w.keys))
 	next.syncs = true
 	w.run(1)
-	w.requireAtRest(1)
+	w.requireSteady(1)
 }
 
 func TestSyncMessagesKeepKeysOnlyUpToTheLimit(t *testing.T) {
@@ -285,7 +285,7 @@ func TestPodWithEmptyShareBorrowsAKey(t *testing.T) {
 	for _, c := range w.pods {
 		require.True(t, c.share.Ready)
 	}
-	w.requireAtRest(1)
+	w.requireSteady(1)
 	require.Zero(t, w.missed)
 }
 
@@ -301,7 +301,7 @@ func TestKeysWithoutDutiesNeedOnlyBeLoaded(t *testing.T) {
 	for _, c := range w.pods {
 		require.True(t, c.share.Ready)
 	}
-	w.requireAtRest(1)
+	w.requireSteady(1)
 }
 
 func TestExtraCopiesRespectTheLimit(t *testing.T) {
@@ -439,7 +439,7 @@ func TestFormerLeaderChangesNoPod(t *testing.T) {
 	former := w.tracker
 	w.now = w.now.Add(time.Hour)
 	w.newLeader()
-	for range 2 * leastSilence / checkEvery {
+	for range 2 * minSilence / checkEvery {
 		w.now = w.now.Add(checkEvery)
 		former.check(t.Context())
 	}
@@ -489,7 +489,7 @@ func BenchmarkLeader(b *testing.B) {
 		}
 		w.shares.Coverage()
 	}
-	for range leastSilence / time.Second {
+	for range minSilence / time.Second {
 		second()
 	}
 	b.Run("at rest", func(b *testing.B) {

@@ -29,7 +29,7 @@ type world struct {
 
 	now     time.Time
 	shares  *Shares
-	tracker *tracker
+	tracker *podTracker
 	keys    [][]byte
 	pods    []*client
 	missed  int // attestations
@@ -100,7 +100,7 @@ func (w *world) newLeader() {
 		require.NoError(w, w.View().Accepts(cmd))
 		return true
 	}
-	w.tracker = w.shares.lead(session)
+	w.tracker = w.shares.startTracker(session)
 }
 
 func (w *world) configure(change func(*fsmpb.PoolSettings)) {
@@ -222,8 +222,8 @@ func (w *world) report(c *client) {
 	}
 }
 
-// requireAtRest checks that every key is loaded as often as it should be, and that nothing is written.
-func (w *world) requireAtRest(copies int) {
+// requireSteady checks that every key is loaded as often as it should be, and that nothing is written.
+func (w *world) requireSteady(copies int) {
 	w.Helper()
 	before := w.View().Meta().GetNextAudit()
 	w.run(1)

@@ -64,14 +64,14 @@ func (s *Signer) refuseIfCurrent(ctx context.Context, check func(*fsm.View) *fsm
 	return nil
 }
 
-// accessRounds returns a batcher that asks the leader whether a pod may sign messages of this kind. The argument path is the
+// newAccessBatcherFor returns a batcher that asks the leader whether a pod may sign messages of this kind. The argument path is the
 // leader's HTTP endpoint for that question.
-func (l *leader) accessRounds(path string, kind shares.Kind) *rounds {
-	return newRounds(func(ctx context.Context, k *fsmpb.KeysOfPod) (got answer, err error) {
-		ctx, cancel := l.attempt(ctx)
+func (l *leaderClient) newAccessBatcherFor(path string, kind shares.Kind) *accessBatcher {
+	return newAccessBatcher(func(ctx context.Context, k *fsmpb.KeysOfPod) (got leaderResponse, err error) {
+		ctx, cancel := l.attemptContext(ctx)
 		defer cancel()
 		if l.node.Leads() {
-			return l.holder(kind)(ctx, k)
+			return l.accessHandler(kind)(ctx, k)
 		}
 		err = l.ask(ctx, path, k, &got)
 		return got, err

@@ -58,7 +58,7 @@ func (s *Signer) sendToLeader(ctx context.Context, list []shares.Answers) error 
 	if s.node.Leads() {
 		return s.shares.RecordAnswers(list)
 	}
-	ctx, cancel := s.leader.attempt(ctx)
+	ctx, cancel := s.leader.attemptContext(ctx)
 	defer cancel()
 	return s.leader.ask(ctx, AnswersPath, list, &struct{}{})
 }

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// maxBatchBytes limits the estimated size of a command. Once a batch reaches this size, no more questions are added to
+	// maxBatchBytes limits the estimated size of a command. Once a batch reaches this size, no more queries are added to
 	// it.
 	maxBatchBytes = 64 << 10
 	// maxInFlight is the number of commands that may wait for the leader at the same time. A higher number would spread the
-	// same questions over more, smaller commands.
+	// same queries over more, smaller commands.
 	maxInFlight = 1
 	// Each key adds about keyBytes to a command. Each distinct message, and each pod that signs it, adds about groupBytes.
 	keyBytes   = 50
 	groupBytes = 150
 )
 
-// question asks whether one key may sign a message.
-type question struct {
+// signingQuery asks whether one key may sign a message.
+type signingQuery struct {
 	pod    *fsmpb.Pod
 	pubkey validator.PublicKey
 	// request describes the block or attestation to sign. Its Signers field is empty. It is read-only, because retries reuse
@@ -33,37 +33,37 @@ type question struct {
 	answer chan error
 }
 
-// batches combines the questions that wait at the same time into one command for the leader.
+// decisionBatcher combines the queries that wait at the same time into one command for the leader.
 //
-// A question passes through these states:
+// A query passes through these states:
 //
 //	queued     Its caller is blocked in decide, sending on the unbuffered queue. If the caller's context ends now, the
-//	           question is never sent.
+//	           query is never sent.
 //	in flight  run has put it into a command. If the caller's context ends now, the command may still be committed.
 //	answered   send has delivered the key's decision, or the error of the whole command.
 //
 // These invariants hold:
 //
-//  1. At most maxInFlight commands are in flight. run takes questions only when it can send a command, so the questions
-//     that arrive during one round trip form the next command. No timer delays a question.
-//  2. Every question that run takes is answered exactly once, and run returns only after that.
+//  1. At most maxInFlight commands are in flight. run takes queries only when it can send a command, so the queries
+//     that arrive during one round trip form the next command. No timer delays a query.
+//  2. Every query that run takes is answered exactly once, and run returns only after that.
 //  3. The answer is nil only if the leader has allowed this message for this key and this pod. Decisions are matched to
-//     questions by their position, and an answer with the wrong number of decisions fails all questions.
+//     queries by their position, and an answer with the wrong number of decisions fails all queries.
 //
 // A failed command is not repeated here: [Signer.retry] asks again.
-type batches struct {
-	queue chan *question
+type decisionBatcher struct {
+	queue chan *signingQuery
 	ask   func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)
 }
 
-func newBatches(ask func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)) *batches {
-	return &batches{queue: make(chan *question), ask: ask}
+func newDecisionBatcher(ask func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)) *decisionBatcher {
+	return &decisionBatcher{queue: make(chan *signingQuery), ask: ask}
 }
 
 // decide asks whether the pod may sign the request with the key, and returns nil if it may. An error that does not wrap
 // [ErrRefused] means that the outcome is unknown.
-func (b *batches) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest) error {
-	q := &question{pod: p, pubkey: pubkey, request: request, answer: make(chan error, 1)}
+func (b *decisionBatcher) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest) error {
+	q := &signingQuery{pod: p, pubkey: pubkey, request: request, answer: make(chan error, 1)}
 	select {
 	case b.queue <- q:
 	case <-ctx.Done():
@@ -77,8 +77,8 @@ func (b *batches) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.Pub
 	}
 }
 
-// run sends questions until the context ends.
-func (b *batches) run(ctx context.Context) {
+// run sends queries until the context ends.
+func (b *decisionBatcher) run(ctx context.Context) {
 	slots := make(chan struct{}, maxInFlight)
 	defer func() {
 		// Fill the semaphore, which blocks until the commands in flight have finished.
@@ -98,7 +98,7 @@ func (b *batches) run(ctx context.Context) {
 			return
 		case first := <-b.queue:
 			list := b.gather(first)
-			// The goroutine releases the semaphore only after it has answered all questions, so run can wait for it.
+			// The goroutine releases the semaphore only after it has answered all queries, so run can wait for it.
 			go func() {
 				defer func() { <-slots }()
 				b.send(ctx, list)
@@ -107,8 +107,8 @@ func (b *batches) run(ctx context.Context) {
 	}
 }
 
-// gather returns a batch with the questions that are waiting now, as many as fit into one command.
-func (b *batches) gather(first *question) *batch {
+// gather returns a batch with the queries that are waiting now, as many as fit into one command.
+func (b *decisionBatcher) gather(first *signingQuery) *batch {
 	// Let the other requests of a proxy's batch reach the queue. They would otherwise need a log entry of their own.
 	runtime.Gosched()
 	list := newBatch()
@@ -124,13 +124,13 @@ func (b *batches) gather(first *question) *batch {
 	return list
 }
 
-func (b *batches) send(ctx context.Context, list *batch) {
+func (b *decisionBatcher) send(ctx context.Context, list *batch) {
 	decisions, err := b.ask(ctx, &fsmpb.DecideSignatures{Requests: list.requests})
-	questions := list.inOrder()
-	if err == nil && len(decisions) != len(questions) {
-		err = fmt.Errorf("%d decisions for %d keys", len(decisions), len(questions))
+	queries := list.flatten()
+	if err == nil && len(decisions) != len(queries) {
+		err = fmt.Errorf("%d decisions for %d keys", len(decisions), len(queries))
 	}
-	for i, q := range questions {
+	for i, q := range queries {
 		switch {
 		case err != nil:
 			q.answer <- err
@@ -142,12 +142,12 @@ func (b *batches) send(ctx context.Context, list *batch) {
 	}
 }
 
-// batch is the content of one command. It groups the questions by message and then by pod, which keeps the command small:
+// batch is the content of one command. It groups the queries by message and then by pod, which keeps the command small:
 // validators that vote the same way share a signing root.
 type batch struct {
 	requests []*fsmpb.SigningRequest
-	// groups[i][j] lists the questions that the j-th pod has asked about the message requests[i].
-	groups [][][]*question
+	// groups[i][j] lists the queries that the j-th pod has asked about the message requests[i].
+	groups [][][]*signingQuery
 	// messages maps a signing root to its index in requests.
 	messages map[string]int
 	// pods maps a pod to its index among the signers of a message.
@@ -166,7 +166,7 @@ func newBatch() *batch {
 	return &batch{messages: make(map[string]int), pods: make(map[podOfMessage]int)}
 }
 
-func (b *batch) add(q *question) {
+func (b *batch) add(q *signingQuery) {
 	root := string(q.request.GetBlock().GetSigningRoot()) + string(q.request.GetAttestation().GetSigningRoot())
 	i, known := b.messages[root]
 	if !known {
@@ -193,12 +193,12 @@ func (b *batch) add(q *question) {
 	b.size += keyBytes
 }
 
-// inOrder flattens the batch into the order in which the command lists the keys. The leader answers in the same order, so its
+// flatten flattens the batch into the order in which the command lists the keys. The leader answers in the same order, so its
 // i-th decision belongs to the i-th element of the result.
-func (b *batch) inOrder() (list []*question) {
+func (b *batch) flatten() (list []*signingQuery) {
 	for _, pods := range b.groups {
-		for _, questions := range pods {
-			list = append(list, questions...)
+		for _, queries := range pods {
+			list = append(list, queries...)
 		}
 	}
 	return list

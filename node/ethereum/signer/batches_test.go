@@ -28,7 +28,7 @@ func TestEveryPodIsCheckedByItself(t *testing.T) {
 	}
 	request := &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: 1, SigningRoot: make([]byte, 32)}}
 	for i, pod := range pods {
-		list.add(&question{pod: pod, pubkey: keyNumber(i), request: request})
+		list.add(&signingQuery{pod: pod, pubkey: keyNumber(i), request: request})
 	}
 	require.Len(t, list.requests, 1)
 	require.Len(t, list.requests[0].GetSigners(), len(pods))
@@ -50,7 +50,7 @@ func TestWaitingQuestionsShareCommands(t *testing.T) {
 		commands := 0
 		keys := 0
 		hold := make(chan struct{})
-		b := newBatches(func(_ context.Context, c *fsmpb.DecideSignatures) (list fsm.SignatureDecisions, err error) {
+		b := newDecisionBatcher(func(_ context.Context, c *fsmpb.DecideSignatures) (list fsm.SignatureDecisions, err error) {
 			<-hold
 			mu.Lock()
 			defer mu.Unlock()

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// findingsLast is how long a proxy's findings count. It reports every few seconds, unless it has turned to another node.
-	findingsLast = 30 * time.Second
+	// findingsValidFor is how long a proxy's findings count. It reports every few seconds, unless it has turned to another node.
+	findingsValidFor = 30 * time.Second
 	// maxNotesOfKind limits the pods that are reported for one reason.
 	maxNotesOfKind = 50
 	// maxSettingsError has room for the errors of all settings, in bytes.
@@ -44,8 +44,8 @@ type ClientNote struct {
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
 }
 
-// clients remembers what the requests and reports to this node have shown of each pod's validator client.
-type clients struct {
+// clientTracker remembers what the requests and reports to this node have shown of each pod's validator client.
+type clientTracker struct {
 	mu sync.Mutex
 	// pods is keyed by namespace, name and UID.
 	pods map[[3]string]*client
@@ -57,7 +57,7 @@ type client struct {
 	findings                 shares.ClientFindings
 }
 
-func (c *clients) update(p *fsmpb.Pod, change func(*client)) {
+func (c *clientTracker) update(p *fsmpb.Pod, change func(*client)) {
 	id := [...]string{p.GetNamespace(), p.GetName(), p.GetUid()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,15 +76,15 @@ func namesRecipient(t message.Type) bool {
 	return t == message.TypeValidatorRegistration || t == message.TypeProposerPreferences
 }
 
-// namedRecipient records a signed message of a type for which [namesRecipient] is true.
-func (c *clients) namedRecipient(now time.Time, p *fsmpb.Pod, t message.Type) {
+// recordFeeRecipient records a signed message of a type for which [namesRecipient] is true.
+func (c *clientTracker) recordFeeRecipient(now time.Time, p *fsmpb.Pod, t message.Type) {
 	c.update(p, func(known *client) {
 		known.namedRecipient = now
 		known.registered = known.registered || t == message.TypeValidatorRegistration
 	})
 }
 
-func (c *clients) reported(now time.Time, p *fsmpb.Pod, findings shares.ClientFindings) {
+func (c *clientTracker) recordFindings(now time.Time, p *fsmpb.Pod, findings shares.ClientFindings) {
 	findings.BuildersError = strings.ToValidUTF8(findings.BuildersError[:min(len(findings.BuildersError), maxDetail)], "")
 	findings.SettingsError = strings.ToValidUTF8(findings.SettingsError[:min(len(findings.SettingsError), maxSettingsError)], "")
 	c.update(p, func(known *client) {
@@ -97,7 +97,7 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	if now.Sub(c.namedRecipient) < refusalMemory {
 		n.NamedRecipient = c.namedRecipient
 	}
-	reports := now.Sub(c.reported) < findingsLast
+	reports := now.Sub(c.reported) < findingsValidFor
 	if c.findings.Checked && !reports {
 		return n // The node to which the proxy reports now knows better.
 	}
@@ -116,7 +116,7 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 }
 
 // notes returns a note for each pod of which something is to be said. It forgets the pods that have left.
-func (c *clients) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
+func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, known := range c.pods {
@@ -142,8 +142,8 @@ func (c *clients) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 	return notes
 }
 
-// mostTelling bounds a list of notes. It keeps some of each kind, and one for each pool that needs builders.
-func mostTelling(notes []ClientNote) []ClientNote {
+// limitNotes bounds a list of notes. It keeps some of each kind, and one for each pool that needs builders.
+func limitNotes(notes []ClientNote) []ClientNote {
 	slices.SortFunc(notes, func(a, b ClientNote) int {
 		return cmp.Or(b.NamedRecipient.Compare(a.NamedRecipient), cmp.Compare(a.UID, b.UID))
 	})
@@ -175,5 +175,5 @@ func mostTelling(notes []ClientNote) []ClientNote {
 
 // Clients returns what this node has to say of the pods' validator clients.
 func (s *Signer) Clients() []ClientNote {
-	return mostTelling(s.clients.notes(s.node.View(), time.Now()))
+	return limitNotes(s.clients.notes(s.node.View(), time.Now()))
 }

@@ -52,7 +52,7 @@ func TestManyNotesHideNoPool(t *testing.T) {
 	for i := range 1000 {
 		notes = append(notes, ClientNote{UID: strconv.Itoa(i), Pool: "large", NeedsBuilders: true, LacksBuilderConfig: true})
 	}
-	kept := mostTelling(notes)
+	kept := limitNotes(notes)
 	require.Len(t, kept, maxNotesOfKind+1)
 	require.Equal(t, "small", kept[maxNotesOfKind].Pool)
 }
@@ -64,7 +64,7 @@ func TestUpdatedClientsHideNoOutdatedOne(t *testing.T) {
 	for i := range 1000 {
 		notes = append(notes, ClientNote{UID: strconv.Itoa(i), GloasEpoch: new(uint64(9))})
 	}
-	kept := mostTelling(notes)
+	kept := limitNotes(notes)
 	require.Len(t, kept, maxNotesOfKind+1)
 	require.Contains(t, kept, outdated)
 }
@@ -74,10 +74,10 @@ func TestRefusedSettingOfADroppedPodIsNotedWhileItReports(t *testing.T) {
 	now := time.Now()
 	view := fsm.New().View()
 	long := strings.Repeat("x", 2*maxSettingsError)
-	var c clients
-	c.reported(now, &fsmpb.Pod{Namespace: "ns", Name: "a", Uid: "1"}, shares.ClientFindings{Registers: true, SettingsError: long})
+	var c clientTracker
+	c.recordFindings(now, &fsmpb.Pod{Namespace: "ns", Name: "a", Uid: "1"}, shares.ClientFindings{Registers: true, SettingsError: long})
 	want := ClientNote{Namespace: "ns", Pod: "a", UID: "1", SettingsError: long[:maxSettingsError]}
-	require.Equal(t, []ClientNote{want}, mostTelling(c.notes(view, now)))
-	require.Empty(t, c.notes(view, now.Add(findingsLast)))
+	require.Equal(t, []ClientNote{want}, limitNotes(c.notes(view, now)))
+	require.Empty(t, c.notes(view, now.Add(findingsValidFor)))
 	require.Empty(t, c.pods)
 }

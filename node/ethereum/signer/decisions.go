@@ -12,7 +12,7 @@ import (
 )
 
 // This file makes the signer wait for slashing protection. The state machine decides
-// (fsm/signing.go), and [Signer.permit] gets that decision before a signature is made. These
+// (fsm/signing.go), and [Signer.checkSlashingProtection] gets that decision before a signature is made. These
 // invariants hold:
 //
 //   - A new block or attestation is allowed only after the leader has committed it to the key's
@@ -31,20 +31,20 @@ const (
 	blocksPerCredential = 64
 )
 
-// decisions queues signing requests for the leader's approval. It limits how many requests each
+// decisionQueue queues signing requests for the leader's approval. It limits how many requests each
 // caller's credential may have in the queue.
-type decisions struct {
-	*batches
+type decisionQueue struct {
+	*decisionBatcher
 
-	places *ratelimit.Slots
+	slots *ratelimit.Slots
 }
 
-// permit enforces slashing protection. For a block or an attestation, it returns nil only once the
+// checkSlashingProtection enforces slashing protection. For a block or an attestation, it returns nil only once the
 // committed state allows the signature. Other messages cannot be slashed and always pass.
 //
 // A request goes into the Raft log only if it changes the key's signing history, or if its refusal
 // needs an audit record. For each pod, only the first refusal with a given code needs one.
-func (s *Signer) permit(
+func (s *Signer) checkSlashingProtection(
 	ctx context.Context,
 	by Requester,
 	pubkey validator.PublicKey,
@@ -71,7 +71,7 @@ func (s *Signer) permit(
 	if m.Block != nil {
 		queue = s.blocks
 	}
-	leave, err := queue.places.Enter(ctx, by.Credential)
+	leave, err := queue.slots.Enter(ctx, by.Credential)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, refusalError{&fsm.Refusal{
 			Code: TooManyDecisions,

@@ -6,5 +6,5 @@
 //
 // A node first checks that the pod may use the key (access.go), and that the beacon nodes confirm an attestation (confirm.go).
 // The request then waits in up to two queues: for the leader's decision (decisions.go, batches.go), and for a processor
-// (turns.go). The present slot comes from the clocks of the majority (package wallclock). Package message parses the requests.
+// (scheduler.go). The present slot comes from the clocks of the majority (package wallclock). Package message parses the requests.
 package signer

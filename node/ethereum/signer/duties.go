@@ -63,8 +63,8 @@ type Refusals struct {
 	logged time.Time
 }
 
-// duties keeps statistics about the recent requests to this node.
-type duties struct {
+// dutyStats keeps statistics about the recent requests to this node.
+type dutyStats struct {
 	mu       sync.Mutex
 	hours    [24]DutyHour
 	refusals []*Refusals
@@ -77,7 +77,7 @@ func isDuty(t message.Type) bool {
 	return t == message.TypeAttestation || t == message.TypeBlock || t == message.TypeBlockV2
 }
 
-func (d *duties) hour(now time.Time) *DutyHour {
+func (d *dutyStats) hour(now time.Time) *DutyHour {
 	start := now.UTC().Truncate(time.Hour)
 	h := &d.hours[start.Hour()]
 	if !h.Start.Equal(start) {
@@ -86,7 +86,7 @@ func (d *duties) hour(now time.Time) *DutyHour {
 	return h
 }
 
-func (d *duties) signed(now time.Time, t message.Type) {
+func (d *dutyStats) recordSigned(now time.Time, t message.Type) {
 	if isDuty(t) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -94,8 +94,8 @@ func (d *duties) signed(now time.Time, t message.Type) {
 	}
 }
 
-// failed counts a failure. It returns the updated summary, and whether it is time to log that summary.
-func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
+// recordFailure counts a failure. It returns the updated summary, and whether it is time to log that summary.
+func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// A duty does not count as missed if another pod is responsible for the key, because that pod may have signed.
@@ -133,7 +133,7 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	return *r, log
 }
 
-func (d *duties) noteWrongKey(r *Refusals, key string) {
+func (d *dutyStats) noteWrongKey(r *Refusals, key string) {
 	if d.wrongKeys == nil {
 		d.wrongKeys = make(map[*Refusals]map[string]bool)
 	}
@@ -147,8 +147,8 @@ func (d *duties) noteWrongKey(r *Refusals, key string) {
 // keyText spells a public key from a request's path as [validator.PublicKey.String] does.
 func keyText(key string) string { return "0x" + strings.TrimPrefix(strings.ToLower(key), "0x") }
 
-// namedRecipient records that a pod has named its pool's fee recipient for a key.
-func (d *duties) namedRecipient(p *fsmpb.Pod, key string) {
+// recordFeeRecipient records that a pod has named its pool's fee recipient for a key.
+func (d *dutyStats) recordFeeRecipient(p *fsmpb.Pod, key string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.find(p, string(WrongRecipient)); r != nil {
@@ -157,7 +157,7 @@ func (d *duties) namedRecipient(p *fsmpb.Pod, key string) {
 	}
 }
 
-func (d *duties) find(p *fsmpb.Pod, reason string) *Refusals {
+func (d *dutyStats) find(p *fsmpb.Pod, reason string) *Refusals {
 	for _, r := range d.refusals {
 		if r.UID == p.GetUid() && r.Reason == reason && r.Pod == p.GetName() && r.Namespace == p.GetNamespace() {
 			return r
@@ -166,7 +166,7 @@ func (d *duties) find(p *fsmpb.Pod, reason string) *Refusals {
 	return nil
 }
 
-func (d *duties) expire(now time.Time) {
+func (d *dutyStats) expire(now time.Time) {
 	d.refusals = slices.DeleteFunc(d.refusals, func(r *Refusals) bool {
 		old := now.Sub(r.Last) > refusalMemory
 		if old {
@@ -177,7 +177,7 @@ func (d *duties) expire(now time.Time) {
 	})
 }
 
-func (d *duties) recent(now time.Time) (hours []DutyHour, refusals []Refusals) {
+func (d *dutyStats) recent(now time.Time) (hours []DutyHour, refusals []Refusals) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.expire(now)
@@ -198,9 +198,9 @@ func (s *Signer) Failed(f Failure) {
 	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}
-	s.proposals.failed(time.Now(), s.chain.slot(s.clock.Now()), f)
+	s.proposals.recordFailure(time.Now(), s.chain.slot(s.clock.Now()), f)
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
-	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
+	if sum, due := s.duties.recordFailure(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
 		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,
 			"type", f.Type, "key", f.Key, "count", sum.Count, "error", sum.Detail)
 	}

@@ -16,17 +16,17 @@ import (
 
 func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
 	t.Parallel()
-	d := duties{byPod: newMetrics().byPod}
+	d := dutyStats{byPod: newMetrics().byPod}
 	now := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
 	p := &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
-	d.signed(now, message.TypeAttestation)
-	d.signed(now, message.TypeRandaoReveal)
+	d.recordSigned(now, message.TypeAttestation)
+	d.recordSigned(now, message.TypeRandaoReveal)
 	notHolder := fsm.Refused(fsm.NotHolder)
 	for i, err := range []error{notHolder, fsm.Refused(fsm.Slashable), ErrUnavailable, ErrUnknownKey, notHolder} {
 		at := now.Add(time.Duration(i) * time.Minute)
-		_, log := d.failed(at, Failure{Pod: p, Type: message.TypeAttestation, Reason: ReasonOf(err), Err: err})
+		_, log := d.recordFailure(at, Failure{Pod: p, Type: message.TypeAttestation, Reason: ReasonOf(err), Err: err})
 		require.True(t, log)
-		_, log = d.failed(at, Failure{Pod: p, Type: message.TypeRandaoReveal, Reason: ReasonOf(err), Err: err})
+		_, log = d.recordFailure(at, Failure{Pod: p, Type: message.TypeRandaoReveal, Reason: ReasonOf(err), Err: err})
 		require.False(t, log, "one line for a burst")
 	}
 	hours, refusals := d.recent(now.Add(18*time.Minute + time.Second))
@@ -46,10 +46,10 @@ func TestDutiesAndRefusalsAreCountedAndExpire(t *testing.T) {
 
 func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
 	t.Parallel()
-	d := duties{byPod: newMetrics().byPod}
+	d := dutyStats{byPod: newMetrics().byPod}
 	now := time.Now()
 	for i := range maxRefusals + 50 {
-		d.failed(now, Failure{Pod: &fsmpb.Pod{Name: fmt.Sprint("p", i)}, Reason: "malformed", Err: errors.New("no")})
+		d.recordFailure(now, Failure{Pod: &fsmpb.Pod{Name: fmt.Sprint("p", i)}, Reason: "malformed", Err: errors.New("no")})
 	}
 	_, refusals := d.recent(now)
 	require.Len(t, refusals, maxRefusals+1)
@@ -59,11 +59,11 @@ func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
 
 func TestWrongRecipientIsCorrectedOnceEveryRefusedKeyNamesTheRightOne(t *testing.T) {
 	t.Parallel()
-	d := duties{byPod: newMetrics().byPod}
+	d := dutyStats{byPod: newMetrics().byPod}
 	now := time.Now()
 	p := &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
 	refuse := func(key string) {
-		d.failed(now, Failure{Pod: p, Key: key, Reason: string(WrongRecipient), Err: ErrRefused})
+		d.recordFailure(now, Failure{Pod: p, Key: key, Reason: string(WrongRecipient), Err: ErrRefused})
 	}
 	corrected := func() bool {
 		_, refusals := d.recent(now)
@@ -71,11 +71,11 @@ func TestWrongRecipientIsCorrectedOnceEveryRefusedKeyNamesTheRightOne(t *testing
 	}
 	refuse("0xaa")
 	refuse("BB")
-	d.namedRecipient(p, "0xaa")
-	d.namedRecipient(p, "0xcc")
-	d.namedRecipient(&fsmpb.Pod{Namespace: "ns", Name: "q", Uid: "v"}, "0xbb")
+	d.recordFeeRecipient(p, "0xaa")
+	d.recordFeeRecipient(p, "0xcc")
+	d.recordFeeRecipient(&fsmpb.Pod{Namespace: "ns", Name: "q", Uid: "v"}, "0xbb")
 	require.False(t, corrected())
-	d.namedRecipient(p, "0xbb")
+	d.recordFeeRecipient(p, "0xbb")
 	require.True(t, corrected())
 	refuse("0xaa")
 	require.False(t, corrected())

@@ -137,9 +137,9 @@ func TestNodeCatchesUpBeforeItRefusesANewHolder(t *testing.T) {
 	c := newCluster(t)
 	c.allocate(requester("first", "1"))
 	by := requester("second", "2")
-	c.updates = newRounds(func(context.Context, *fsmpb.KeysOfPod) (answer, error) {
+	c.updates = newAccessBatcher(func(context.Context, *fsmpb.KeysOfPod) (leaderResponse, error) {
 		c.allocate(by) //nolint:contextcheck // it uses the test's context
-		return answer{}, nil
+		return leaderResponse{}, nil
 	})
 	c.signNextEpoch(by, keyNumber(1))
 }
@@ -187,7 +187,7 @@ func TestCredentialWithoutPlacesDelaysOnlyItself(t *testing.T) {
 	honest := requester("honest", "2")
 	key := c.allocate(flood)
 	for range votesPerCredential {
-		_, err := c.votes.places.Enter(t.Context(), flood.Credential)
+		_, err := c.votes.slots.Enter(t.Context(), flood.Credential)
 		require.NoError(t, err)
 	}
 	c.signNextEpoch(honest, c.allocate(honest))

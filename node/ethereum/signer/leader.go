@@ -42,8 +42,8 @@ const (
 	idleTimeout = time.Minute
 )
 
-// leader sends requests to the Raft leader. If this node is the Raft leader, it answers them itself.
-type leader struct {
+// leaderClient sends requests to the Raft leader. If this node is the Raft leader, it answers them itself.
+type leaderClient struct {
 	node   *node.Node
 	chain  Chain
 	http   *http.Client
@@ -55,23 +55,23 @@ type leader struct {
 	disputedAt atomic.Pointer[time.Time]
 }
 
-// refused is the JSON form of a refusal in an answer between members.
-type refused struct {
+// refusalJSON is the JSON form of a refusal in an answer between members.
+type refusalJSON struct {
 	Code   fsm.Code `json:"code"`
 	Detail string   `json:"detail"`
 }
 
-// answer is the leader's answer about a list of keys. Refused maps a key's position in that list to its refusal. All other
+// leaderResponse is the leader's answer about a list of keys. Refused maps a key's position in that list to its refusal. All other
 // keys may sign.
-type answer struct {
-	Keys    int             `json:"keys"`
-	Refused map[int]refused `json:"refused,omitempty"`
+type leaderResponse struct {
+	Keys    int                 `json:"keys"`
+	Refused map[int]refusalJSON `json:"refused,omitempty"`
 	// Index is the leader's applied log index at the time when it checked that the pod may use the keys.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// attempt returns the context for one request to the leader. It ends after askTimeout, or when the leader changes.
-func (l *leader) attempt(ctx context.Context) (context.Context, context.CancelFunc) {
+// attemptContext returns the context for one request to the leader. It ends after askTimeout, or when the leader changes.
+func (l *leaderClient) attemptContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancelTimeout := context.WithTimeout(ctx, askTimeout)
 	ctx, cancel := l.node.UntilLeaderChanges(ctx)
 	return ctx, func() {
@@ -82,14 +82,14 @@ func (l *leader) attempt(ctx context.Context) (context.Context, context.CancelFu
 
 // decide asks the leader whether a batch of blocks and attestations may be signed. It returns one decision for each key, after
 // the leader has committed the batch through Raft.
-func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	ctx, cancel := l.attempt(ctx)
+func (l *leaderClient) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
+	ctx, cancel := l.attemptContext(ctx)
 	defer cancel()
 	c.GenesisValidatorsRoot = l.chain.GenesisValidatorsRoot[:] // Chain.check has compared it with each request's.
 	if l.node.Leads() {
 		return l.propose(ctx, c)
 	}
-	var got answer
+	var got leaderResponse
 	if err := l.ask(ctx, DecidePath, c, &got); err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 // propose commits a batch of signing requests through Raft, and returns for each key whether it may sign. It runs on the
 // leader. A request for a slot beyond the next epoch is refused without being proposed. The current epoch comes from the
 // median of the voters' clocks.
-func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
+func (l *leaderClient) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	// Decide nothing if another member has reported a restore from backup that this node has not applied. The leader must
 	// check this itself, because the member that sent the request may not have heard of the restore.
 	if err := l.node.MissedRestore(); err != nil {
@@ -158,7 +158,7 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 // withoutEarly filters out the requests that came too early, because their slot is beyond the next epoch. It returns a command
 // with the remaining requests, and the number of keys in the original command. Each removed key gets a refusal in the map
 // early, under its position in the original command.
-func (l *leader) withoutEarly(
+func (l *leaderClient) withoutEarly(
 	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
 ) (rest *fsmpb.DecideSignatures, keys int) {
 	rest = &fsmpb.DecideSignatures{PresentSlot: c.GetPresentSlot(), SlotsPerEpoch: c.GetSlotsPerEpoch()}
@@ -180,25 +180,25 @@ func (l *leader) withoutEarly(
 	return rest, keys
 }
 
-// first returns the refusal of the answer's first key as an error, or nil if that key may sign.
-func (a *answer) first() error {
+// firstError returns the refusal of the answer's first key as an error, or nil if that key may sign.
+func (a *leaderResponse) firstError() error {
 	if refusal, is := a.Refused[0]; is {
 		return refusedError(&fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail})
 	}
 	return nil
 }
 
-// updatePause is how often update checks this node's applied index.
-const updatePause = 5 * time.Millisecond
+// catchUpPause is how often update checks this node's applied index.
+const catchUpPause = 5 * time.Millisecond
 
-// update returns once this node has applied everything that was committed before the call.
-func (l *leader) update(ctx context.Context) error {
-	ctx, cancel := l.attempt(ctx)
+// catchUp returns once this node has applied everything that was committed before the call.
+func (l *leaderClient) catchUp(ctx context.Context) error {
+	ctx, cancel := l.attemptContext(ctx)
 	defer cancel()
 	if l.node.Leads() {
 		return l.node.ReadBarrier(ctx)
 	}
-	var got answer
+	var got leaderResponse
 	if err := l.ask(ctx, HolderPath, &fsmpb.KeysOfPod{}, &got); err != nil {
 		return err
 	}
@@ -207,31 +207,31 @@ func (l *leader) update(ctx context.Context) error {
 		if applied >= got.Index {
 			return nil
 		}
-		if sleep.For(ctx, updatePause) != nil {
+		if sleep.For(ctx, catchUpPause) != nil {
 			return fmt.Errorf("this node has applied log entry %d of %d: %w", applied, got.Index, ctx.Err())
 		}
 	}
 }
 
-// holder returns the function with which the leader answers the question "may this pod sign this kind of message with these
+// accessHandler returns the function with which the leader answers the question "may this pod sign this kind of message with these
 // keys?". The answer is based on a linearizable read. The message's slot is not checked here, because the member that asks has
 // already done that.
-func (l *leader) holder(kind shares.Kind) func(context.Context, *fsmpb.KeysOfPod) (answer, error) {
-	return func(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error) {
+func (l *leaderClient) accessHandler(kind shares.Kind) func(context.Context, *fsmpb.KeysOfPod) (leaderResponse, error) {
+	return func(ctx context.Context, k *fsmpb.KeysOfPod) (leaderResponse, error) {
 		if err := l.node.MissedRestore(); err != nil {
-			return answer{}, err
+			return leaderResponse{}, err
 		}
 		if err := l.node.ReadBarrier(ctx); err != nil {
-			return answer{}, fmt.Errorf("read the key's holder: %w", err)
+			return leaderResponse{}, fmt.Errorf("read the key's holder: %w", err)
 		}
 		view := l.node.View()
-		got := answer{Keys: len(k.GetPubkeys()), Index: view.Meta().GetAppliedIndex()}
+		got := leaderResponse{Keys: len(k.GetPubkeys()), Index: view.Meta().GetAppliedIndex()}
 		for i, pubkey := range k.GetPubkeys() {
 			r := shares.Request{Pod: k.GetPod(), Kind: kind}
 			copy(r.Key[:], pubkey)
 			err := l.shares.Check(view, &r)
 			if errors.Is(err, shares.ErrAskLeader) {
-				return answer{}, err
+				return leaderResponse{}, err
 			}
 			got.refuse(i, finalRefusal(err))
 		}
@@ -239,14 +239,14 @@ func (l *leader) holder(kind shares.Kind) func(context.Context, *fsmpb.KeysOfPod
 	}
 }
 
-func (a *answer) refuse(i int, refusal *fsm.Refusal) {
+func (a *leaderResponse) refuse(i int, refusal *fsm.Refusal) {
 	if refusal == nil {
 		return
 	}
 	if a.Refused == nil {
-		a.Refused = make(map[int]refused)
+		a.Refused = make(map[int]refusalJSON)
 	}
-	a.Refused[i] = refused{refusal.Code, refusal.Detail}
+	a.Refused[i] = refusalJSON{refusal.Code, refusal.Detail}
 }
 
 // encode encodes a protocol buffer message in its binary form, and any other value as JSON.
@@ -265,7 +265,7 @@ func decode(body []byte, question any) error {
 }
 
 // ask sends a question to the leader.
-func (l *leader) ask(ctx context.Context, path string, question, got any) error {
+func (l *leaderClient) ask(ctx context.Context, path string, question, got any) error {
 	address := l.node.LeaderAddress()
 	if address == "" {
 		return fmt.Errorf("%w: no leader", node.ErrNotLeader)
@@ -287,20 +287,20 @@ func (l *leader) ask(ctx context.Context, path string, question, got any) error 
 // Handlers returns the HTTP handlers that answer other members, by path.
 func (s *Signer) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
-		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (answer, error) {
+		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (leaderResponse, error) {
 			// A follower can learn that this node leads just before this node's leadership session begins, so wait for that
 			// session.
 			s.leader.node.AwaitLeader(ctx)
 			list, err := s.leader.propose(ctx, c)
-			got := answer{Keys: len(list)}
+			got := leaderResponse{Keys: len(list)}
 			for i, refusal := range list {
 				got.refuse(i, refusal)
 			}
 			return got, err
 		}),
-		HolderPath: handler(s.leader.holder(shares.OtherMessage)), ProposerPath: handler(s.leader.holder(shares.Block)),
+		HolderPath: handler(s.leader.accessHandler(shares.OtherMessage)), ProposerPath: handler(s.leader.accessHandler(shares.Block)),
 		orderPath: handler(s.answerOrder),
-		SharePath: handler(s.answerReport), AnswersPath: handler(s.receiveAnswers), OperationPath: handler(s.leader.record),
+		SharePath: handler(s.answerReport), AnswersPath: handler(s.receiveAnswers), OperationPath: handler(s.leader.commitOperation),
 		ClockPath: s.clock,
 	}
 }

@@ -18,7 +18,7 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 	n := nodetest.Open(t, node.Config{})
 	require.NoError(t, n.RecordRestore("n2", 1))
 
-	s := &Signer{leader: &leader{node: n.Node, http: n.Link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
+	s := &Signer{leader: &leaderClient{node: n.Node, http: n.Link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
 	for path, handler := range s.Handlers() {
 		if path == ClockPath || path == AnswersPath || path == orderPath { // These allow nothing.
 			continue

@@ -11,9 +11,9 @@ import (
 )
 
 type metrics struct {
-	took    *prometheus.HistogramVec
-	refused *prometheus.CounterVec
-	byPod   *prometheus.CounterVec
+	duration *prometheus.HistogramVec
+	refused  *prometheus.CounterVec
+	byPod    *prometheus.CounterVec
 
 	batchSize  prometheus.Histogram
 	blockWaits prometheus.Counter
@@ -21,7 +21,7 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "keysteward_signature_duration_seconds", Help: "Time to answer a signing request, by message type.",
 			Buckets: []float64{.001, .0025, .005, .01, .02, .05, .1, .25, .5, 1, 2.5},
 		}, []string{"type"}),
@@ -50,7 +50,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed, SupersededFork} {
 		m.refused.WithLabelValues(string(reason))
 	}
-	err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(m.blockWaits))
+	err := errors.Join(r.Register(m.duration), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(m.blockWaits))
 	if err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}

@@ -11,7 +11,7 @@ const disputeFor = 5 * time.Second
 
 // checkRoot fails if a member asks for signatures on another chain than the leader's, whose slots would not fit. Members of version
 // 0.6.0 and older name no chain.
-func (l *leader) checkRoot(root []byte) error {
+func (l *leaderClient) checkRoot(root []byte) error {
 	if len(root) == 0 || bytes.Equal(root, l.chain.GenesisValidatorsRoot[:]) {
 		return nil
 	}

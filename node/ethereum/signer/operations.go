@@ -35,23 +35,23 @@ func (s *Signer) SignOperation(
 		})
 	}
 	if err := s.retry(ctx, func(ctx context.Context) (err error) {
-		ctx, cancel := s.leader.attempt(ctx)
+		ctx, cancel := s.leader.attemptContext(ctx)
 		defer cancel()
-		var got answer
+		var got leaderResponse
 		if s.node.Leads() {
-			got, err = s.leader.record(ctx, cmd)
+			got, err = s.leader.commitOperation(ctx, cmd)
 		} else {
 			err = s.leader.ask(ctx, OperationPath, cmd, &got)
 		}
-		return cmp.Or(err, got.first())
+		return cmp.Or(err, got.firstError())
 	}); err != nil {
 		return validator.Signature{}, err
 	}
 	return s.secrets.sign(ctx, s.node.View(), pubkey, op.Root)
 }
 
-// record commits the command that allows an exit or a deposit. It runs on the leader.
-func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, err error) {
+// commitOperation commits the command that allows an exit or a deposit. It runs on the leader.
+func (l *leaderClient) commitOperation(ctx context.Context, cmd *fsmpb.Command) (got leaderResponse, err error) {
 	if err := l.node.MissedRestore(); err != nil {
 		return got, err
 	}
@@ -71,7 +71,7 @@ func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, er
 // commandFor converts a member's request for an exit or a deposit to the command that the leader proposes. Members of every
 // version request an exit by sending the exit's audit record. The leader builds the command from that record, and adds the
 // daily exit limit from its own configuration.
-func (l *leader) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
+func (l *leaderClient) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
 	if asked.GetApproveDeposit() != nil {
 		return &fsmpb.Command{Body: asked.GetBody()}, nil
 	}

@@ -28,7 +28,7 @@ func (s *Signer) awaitTwin(ctx context.Context, r *shares.Request) (waited bool)
 	}
 	s.metrics.blockWaits.Inc()
 	for !s.isBlockSigned(r) {
-		if sleep.For(ctx, updatePause) != nil {
+		if sleep.For(ctx, catchUpPause) != nil {
 			break
 		}
 	}

@@ -45,8 +45,8 @@ func isOfGloas(t message.Type) bool {
 	}, t)
 }
 
-// saw records a request. An attestation counts only if it was signed, and a message of Gloas also if it was not.
-func (w *forkWatch) saw(now time.Time, p *fsmpb.Pod, t message.Type, signed bool) {
+// recordRequest records a request. An attestation counts only if it was signed, and a message of Gloas also if it was not.
+func (w *forkWatch) recordRequest(now time.Time, p *fsmpb.Pod, t message.Type, signed bool) {
 	attested := signed && t == message.TypeAttestation
 	if !attested && !isOfGloas(t) {
 		return

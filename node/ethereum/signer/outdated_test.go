@@ -16,7 +16,7 @@ func TestPodIsOutdatedUntilItAsksForAMessageOfGloas(t *testing.T) {
 	p := &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}
 	attest := func(times int) {
 		for range times {
-			s.forkWatch.saw(time.Now(), p, message.TypeAttestation, true)
+			s.forkWatch.recordRequest(time.Now(), p, message.TypeAttestation, true)
 		}
 	}
 	require.Empty(t, s.OutdatedPods(0))
@@ -26,6 +26,6 @@ func TestPodIsOutdatedUntilItAsksForAMessageOfGloas(t *testing.T) {
 	require.Empty(t, s.OutdatedPods(2))
 	attest(1)
 	require.Len(t, s.OutdatedPods(2), 1)
-	s.forkWatch.saw(time.Now(), p, message.TypePayloadAttestationMessage, false)
+	s.forkWatch.recordRequest(time.Now(), p, message.TypePayloadAttestationMessage, false)
 	require.Empty(t, s.OutdatedPods(2))
 }

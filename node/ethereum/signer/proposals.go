@@ -31,13 +31,14 @@ type ProposalRequest struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-type proposals struct {
+// proposalRecorder keeps this node's [ProposalLog].
+type proposalRecorder struct {
 	mu  sync.Mutex
 	log ProposalLog
 }
 
-// failed records a failure if it belongs to a proposal. A request without a readable slot counts for the present one.
-func (p *proposals) failed(now time.Time, presentSlot uint64, f Failure) {
+// recordFailure records a failure if it belongs to a proposal. A request without a readable slot counts for the present one.
+func (p *proposalRecorder) recordFailure(now time.Time, presentSlot uint64, f Failure) {
 	forPayload := f.Type == message.TypeExecutionPayloadEnvelope
 	forBlock := f.Type == message.TypeBlock || f.Type == message.TypeBlockV2 || f.Type == message.TypeRandaoReveal
 	if (forPayload || forBlock) && f.Reason != string(fsm.LostRace) {
@@ -45,7 +46,7 @@ func (p *proposals) failed(now time.Time, presentSlot uint64, f Failure) {
 	}
 }
 
-func (p *proposals) add(r ProposalRequest) {
+func (p *proposalRecorder) add(r ProposalRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.log.Requests) == maxProposalRequests {

@@ -25,7 +25,7 @@ const (
 // shareAnswer is the leader's response to a pod's status report.
 type shareAnswer struct {
 	Share   shares.Share `json:"share"`
-	Refused *refused     `json:"refused,omitempty"`
+	Refused *refusalJSON `json:"refused,omitempty"`
 }
 
 // Share sends a pod's status report to the leader, and returns the keys that the pod should use (its share). The errors are
@@ -35,11 +35,11 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 	defer cancel()
 	r.SendsAnswers = true
 	r.SendsBlocks = true
-	s.clients.reported(time.Now(), r.Pod, r.Client)
+	s.clients.recordFindings(time.Now(), r.Pod, r.Client)
 	r.Client = shares.ClientFindings{}
 	var got shareAnswer
 	err := s.retry(ctx, func(ctx context.Context) (err error) {
-		ctx, cancel := s.leader.attempt(ctx)
+		ctx, cancel := s.leader.attemptContext(ctx)
 		defer cancel()
 		if s.node.Leads() {
 			got, err = s.answerReport(ctx, r)
@@ -72,20 +72,20 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 		}
 	}
 	if r.MustNotJoin && r.Joins() && s.node.View().PoolPod(r.Pod) == nil {
-		return shareAnswer{Refused: &refused{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
+		return shareAnswer{Refused: &refusalJSON{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
 	}
 	// Finish this report even if the caller disconnects, because the next report must see its outcome.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	got.Share, err = s.shares.Report(ctx, r)
 	if refusal := finalRefusal(err); refusal != nil {
-		return shareAnswer{Refused: &refused{refusal.Code, refusal.Detail}}, nil
+		return shareAnswer{Refused: &refusalJSON{refusal.Code, refusal.Detail}}, nil
 	}
 	return got, err
 }
 
 func (s *Signer) awaitReportTurn(ctx context.Context, p *fsmpb.Pod) (leave func(), err error) {
-	return s.turns.enter(ctx, p.FullName(), later, s.chain.slot(s.clock.Now()))
+	return s.scheduler.acquire(ctx, p.FullName(), lowestUrgency, s.chain.slot(s.clock.Now()))
 }
 
 // TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.

@@ -21,71 +21,71 @@ type Keys interface {
 	Sealed() (reason string, sealed bool)
 }
 
-// secrets caches secret keys in locked memory.
-type secrets struct {
+// secretCache caches secret keys in locked memory.
+type secretCache struct {
 	keys  Keys
 	roots *hashedRoots
 
-	mu     sync.RWMutex
-	places map[validator.PublicKey]uint32
-	memory lockedMemory
+	mu        sync.RWMutex
+	positions map[validator.PublicKey]uint32
+	memory    lockedMemory
 }
 
-func newSecrets(keys Keys) *secrets {
-	return &secrets{keys: keys, roots: newHashedRoots(), places: make(map[validator.PublicKey]uint32)}
+func newSecretCache(keys Keys) *secretCache {
+	return &secretCache{keys: keys, roots: newHashedRoots(), positions: make(map[validator.PublicKey]uint32)}
 }
 
-func (s *secrets) sign(ctx context.Context, view *fsm.View, pubkey validator.PublicKey, root [32]byte) (validator.Signature, error) {
-	if signature, ok := s.signWithStored(pubkey, root); ok {
+func (c *secretCache) sign(ctx context.Context, view *fsm.View, pubkey validator.PublicKey, root [32]byte) (validator.Signature, error) {
+	if signature, ok := c.signWithStored(pubkey, root); ok {
 		return signature, nil
 	}
-	if err := s.load(ctx, view, pubkey); err != nil {
+	if err := c.load(ctx, view, pubkey); err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if signature, ok := s.signWithStored(pubkey, root); ok {
+	if signature, ok := c.signWithStored(pubkey, root); ok {
 		return signature, nil
 	}
 	return validator.Signature{}, fmt.Errorf("%w: the secrets were cleared", ErrUnavailable)
 }
 
-func (s *secrets) signWithStored(pubkey validator.PublicKey, root [32]byte) (validator.Signature, bool) {
-	secret := s.stored(pubkey)
+func (c *secretCache) signWithStored(pubkey validator.PublicKey, root [32]byte) (validator.Signature, bool) {
+	secret := c.stored(pubkey)
 	if secret == nil {
 		return validator.Signature{}, false
 	}
 	defer secret.Zero()
-	return secret.SignHashed(s.roots.get(root)), true
+	return secret.SignHashed(c.roots.get(root)), true
 }
 
-func (s *secrets) stored(pubkey validator.PublicKey) *validator.SecretKey {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	place, known := s.places[pubkey]
+func (c *secretCache) stored(pubkey validator.PublicKey) *validator.SecretKey {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	place, known := c.positions[pubkey]
 	if !known {
 		return nil
 	}
-	secret, err := validator.SecretKeyFromBytes(s.memory.at(place))
+	secret, err := validator.SecretKeyFromBytes(c.memory.at(place))
 	if err != nil {
 		return nil
 	}
 	return secret
 }
 
-func (s *secrets) has(pubkey validator.PublicKey) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	_, known := s.places[pubkey]
+func (c *secretCache) has(pubkey validator.PublicKey) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	_, known := c.positions[pubkey]
 	return known
 }
 
 // load derives or decrypts a secret and stores it. It verifies that a derived secret belongs to the public key. An imported
 // secret needs no such check, because its encryption binds it to the public key.
-func (s *secrets) load(ctx context.Context, view *fsm.View, pubkey validator.PublicKey) error {
+func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator.PublicKey) error {
 	k := view.Key(pubkey[:])
 	if k == nil {
 		return fmt.Errorf("key %s is not in the state", pubkey)
 	}
-	list, err := s.keys.Secrets(ctx, []*fsmpb.Key{k})
+	list, err := c.keys.Secrets(ctx, []*fsmpb.Key{k})
 	if err != nil {
 		return fmt.Errorf("secret of key %s: %w", pubkey, err)
 	}
@@ -97,19 +97,19 @@ func (s *secrets) load(ctx context.Context, view *fsm.View, pubkey validator.Pub
 	}
 	plain := list[0].Bytes()
 	defer clear(plain)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, known := s.places[pubkey]; !known {
-		s.places[pubkey] = s.memory.add(plain)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.positions[pubkey]; !known {
+		c.positions[pubkey] = c.memory.add(plain)
 	}
 	return nil
 }
 
-func (s *secrets) clear() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	clear(s.places)
-	s.memory.free()
+func (c *secretCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.positions)
+	c.memory.free()
 }
 
 const (
@@ -146,15 +146,15 @@ func (m *lockedMemory) free() {
 	*m = lockedMemory{}
 }
 
-// prepareEvery is the shortest time between two searches for new keys.
-const prepareEvery = 200 * time.Millisecond
+// preloadEvery is the shortest time between two searches for new keys.
+const preloadEvery = 200 * time.Millisecond
 
-// prepare runs in the background until the context ends. It loads the secrets of all keys that pods use through the signer.
+// preloadSecrets runs in the background until the context ends. It loads the secrets of all keys that pods use through the signer.
 // A request does not wait for prepare: it loads a missing secret itself.
-func (s *Signer) prepare(ctx context.Context) {
+func (s *Signer) preloadSecrets(ctx context.Context) {
 	for {
 		view := s.node.View()
-		pause := max(prepareEvery, s.shares.Update())
+		pause := max(preloadEvery, s.shares.Update())
 		if _, sealed := s.secrets.keys.Sealed(); !sealed {
 			s.loadAll(ctx, view)
 		}

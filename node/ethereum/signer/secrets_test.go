@@ -62,7 +62,7 @@ func TestSignaturesOfManyKeys(t *testing.T) {
 		public := secret.PublicKey()
 		pubkeys[i] = public[:]
 	}
-	s := newSecrets(&numberedKeys{})
+	s := newSecretCache(&numberedKeys{})
 	view := viewOf(t, pubkeys...)
 	root := [32]byte{7}
 	for range 2 { // loaded, then stored
@@ -87,7 +87,7 @@ func TestSecretMustMatchItsKey(t *testing.T) {
 	other := make([]byte, 48)
 	other[0] = 1
 	keys := &numberedKeys{}
-	s := newSecrets(keys)
+	s := newSecretCache(keys)
 	view := viewOf(t, other)
 	_, err := s.sign(t.Context(), view, validator.PublicKey(other), [32]byte{})
 	require.ErrorIs(t, err, ErrUnavailable)

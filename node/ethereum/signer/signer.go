@@ -46,16 +46,16 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// answerWithin is the default timeout. Validator clients expect an answer within this time.
-const answerWithin = 2500 * time.Millisecond
+// defaultTimeout is the default timeout. Validator clients expect an answer within this time.
+const defaultTimeout = 2500 * time.Millisecond
 
 // Signer answers the signing requests that this node receives.
 type Signer struct {
 	node    *node.Node
 	chain   Chain
-	secrets *secrets
+	secrets *secretCache
 	shares  *shares.Shares
-	leader  *leader
+	leader  *leaderClient
 	clock   *wallclock.Clock
 	// confirmer and forkVersions may be nil.
 	confirmer    *beacon.Confirmer
@@ -63,49 +63,51 @@ type Signer struct {
 	// This node's state may be stale or incomplete, so it asks the leader before it refuses a signing request. These fields
 	// batch those queries. updates catches up with the leader's state. shareChecks asks whether a pod may use a key.
 	// blockChecks asks whether a pod that is marked as failed may propose a block.
-	updates, shareChecks, blockChecks *rounds
+	updates, shareChecks, blockChecks *accessBatcher
 	// reporting lets the leader handle one report at a time for each pod name. changes rate-limits the state changes of pods.
 	reporting *ratelimit.Slots
 	changes   *ratelimit.Pods
 	// blocks and votes batch the slashing protection checks of blocks and of attestations into Raft commands. They are
 	// separate queues, so that a block does not wait behind a large batch of attestations.
-	blocks, votes decisions
-	turns         *turns
-	repeats       *repeats
-	timeout       time.Duration
-	metrics       *metrics
-	duties        duties
-	proposals     proposals
-	forkWatch     forkWatch
-	clients       clients
-	log           *slog.Logger
+	blocks, votes  decisionQueue
+	scheduler      *scheduler
+	signatureCache *signatureCache
+	timeout        time.Duration
+	metrics        *metrics
+	duties         dutyStats
+	proposals      proposalRecorder
+	forkWatch      forkWatch
+	clients        clientTracker
+	log            *slog.Logger
 }
 
 // New returns a signer for an open node. It signs for pods only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), confirmer: cfg.Confirmer, forkVersions: cfg.ForkVersions,
-		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
-		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		node: cfg.Node, chain: cfg.Chain, secrets: newSecretCache(cfg.Keys), confirmer: cfg.Confirmer, forkVersions: cfg.ForkVersions,
+		leader:    &leaderClient{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
+		scheduler: newScheduler(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
 	s.clock = cfg.Node.WallClock()
 	s.shares = shares.New(shares.Config{
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: s.clock.Now, AwaitTurn: s.awaitReportTurn, Logger: s.log,
 	})
-	s.repeats = newRepeats(cfg.Chain)
+	s.signatureCache = newSignatureCache(cfg.Chain)
 	s.proposals.log.Since = time.Now()
 	s.duties.byPod = s.metrics.byPod
 	s.leader.shares = s.shares
 	s.leader.clock = s.clock
 	if s.timeout == 0 {
-		s.timeout = answerWithin
+		s.timeout = defaultTimeout
 	}
-	s.blocks = decisions{newBatches(s.leader.decide), ratelimit.NewSlots(blocksPerCredential)}
-	s.votes = decisions{newBatches(s.decideVotes), ratelimit.NewSlots(votesPerCredential)}
-	s.updates = newRounds(func(ctx context.Context, _ *fsmpb.KeysOfPod) (answer, error) { return answer{}, s.leader.update(ctx) })
-	s.shareChecks = s.leader.accessRounds(HolderPath, shares.OtherMessage)
-	s.blockChecks = s.leader.accessRounds(ProposerPath, shares.Block)
+	s.blocks = decisionQueue{newDecisionBatcher(s.leader.decide), ratelimit.NewSlots(blocksPerCredential)}
+	s.votes = decisionQueue{newDecisionBatcher(s.decideVotes), ratelimit.NewSlots(votesPerCredential)}
+	s.updates = newAccessBatcher(func(ctx context.Context, _ *fsmpb.KeysOfPod) (leaderResponse, error) {
+		return leaderResponse{}, s.leader.catchUp(ctx)
+	})
+	s.shareChecks = s.leader.newAccessBatcherFor(HolderPath, shares.OtherMessage)
+	s.blockChecks = s.leader.newAccessBatcherFor(ProposerPath, shares.Block)
 	s.reporting = ratelimit.NewSlots(1)
 	s.changes = ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)
 	return s, s.metrics.register(cfg.Registry)
@@ -134,7 +136,7 @@ func (s *Signer) Run(ctx context.Context) error {
 	if s.forkVersions != nil {
 		sending.Go(func() { s.forkVersions.Run(ctx) })
 	}
-	s.prepare(ctx)
+	s.preloadSecrets(ctx)
 	sending.Wait()
 	return nil
 }
@@ -158,15 +160,15 @@ func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.Public
 	if errors.Is(err, beacon.ErrAskAgain) {
 		return signature, err
 	}
-	s.metrics.took.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
-	s.forkWatch.saw(began, by.Pod, m.Type, err == nil)
+	s.metrics.duration.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
+	s.forkWatch.recordRequest(began, by.Pod, m.Type, err == nil)
 	if err != nil {
 		return signature, err
 	}
-	s.duties.signed(began, m.Type)
+	s.duties.recordSigned(began, m.Type)
 	if namesRecipient(m.Type) {
-		s.clients.namedRecipient(began, by.Pod, m.Type)
-		s.duties.namedRecipient(by.Pod, pubkey.String())
+		s.clients.recordFeeRecipient(began, by.Pod, m.Type)
+		s.duties.recordFeeRecipient(by.Pod, pubkey.String())
 	}
 	if m.Type == message.TypeExecutionPayloadEnvelope {
 		s.proposals.add(ProposalRequest{At: began, Slot: m.Slot, Key: pubkey.String(), Payload: true})
@@ -206,10 +208,10 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	slot := s.chain.slot(s.clock.Now())
 	u := urgencyOf(m, slot)
 	if u.bulk() == 0 {
-		s.turns.beginDuty(slot)
-		defer s.turns.endDuty()
+		s.scheduler.beginUrgent(slot)
+		defer s.scheduler.endUrgent()
 	}
-	decide := func() error { return s.explainLate(ctx, pubkey, m, s.permit(ctx, by, pubkey, m)) }
+	decide := func() error { return s.explainLate(ctx, pubkey, m, s.checkSlashingProtection(ctx, by, pubkey, m)) }
 	if err := s.decideAndRecord(access, decide); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -217,14 +219,14 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.refuseIfCurrent(ctx, checkRecipient); err != nil {
 		return validator.Signature{}, err
 	}
-	if signature, again := s.repeats.get(pubkey, m); again {
+	if signature, again := s.signatureCache.get(pubkey, m); again {
 		return signature, nil
 	}
-	if u == later {
-		ctx, cancel = context.WithTimeout(asked, laterWithin)
+	if u == lowestUrgency {
+		ctx, cancel = context.WithTimeout(asked, maxLowestUrgencyWait)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, p.FullName(), u, s.chain.slot(s.clock.Now()))
+	leave, err := s.scheduler.acquire(ctx, p.FullName(), u, s.chain.slot(s.clock.Now()))
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
@@ -235,7 +237,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	}
 	signature, err := s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
 	if err == nil {
-		s.repeats.put(pubkey, m, signature)
+		s.signatureCache.put(pubkey, m, signature)
 	}
 	return signature, err
 }

@@ -23,16 +23,18 @@ const maxDepth = 4
 // spellings from the keymanager API, and the third is from Prysm's own API.
 var wrappers = []string{"slashing_protection", "slashingprotection", "file"}
 
-var errNoMetadata = faultf("metadata is missing")
+var errNoMetadata = displayableErrorf("metadata is missing")
 
-// fault is an error that is safe to show to users. Errors from encoding/json are not safe, because they can quote a secret
+// displayableError is an error that is safe to show to users. Errors from encoding/json are not safe, because they can quote a secret
 // from the input.
-type fault struct {
+type displayableError struct {
 	error
 	value string // value is the offending text as it appears in the file. It is used to find the line.
 }
 
-func faultf(format string, args ...any) error { return fault{error: fmt.Errorf(format, args...)} }
+func displayableErrorf(format string, args ...any) error {
+	return displayableError{error: fmt.Errorf(format, args...)}
+}
 
 // Decode parses a slashing protection file that is already in memory. See [Read] for the accepted formats.
 func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
@@ -45,7 +47,7 @@ func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 func Read(in io.Reader) (*File, error) { return read(in, maxEntry) }
 
 func read(in io.Reader, limit int64) (*File, error) {
-	all := &merged{places: make(map[validator.PublicKey]int)}
+	all := &merged{positions: make(map[validator.PublicKey]int)}
 	r := newReader(textfile.NewReader(in), limit, all)
 	err := r.values(0)
 	switch {
@@ -63,7 +65,7 @@ func read(in io.Reader, limit int64) (*File, error) {
 }
 
 func withoutContent(err error) error {
-	if _, ours := errors.AsType[fault](err); ours || errors.Is(err, validator.ErrPublicKey) {
+	if _, ours := errors.AsType[displayableError](err); ours || errors.Is(err, validator.ErrPublicKey) {
 		return err
 	}
 	return textfile.JSONError(err, nil)
@@ -71,9 +73,9 @@ func withoutContent(err error) error {
 
 // merged is the combined content of all histories in a file.
 type merged struct {
-	root   root
-	keys   []Key
-	places map[validator.PublicKey]int
+	root      root
+	keys      []Key
+	positions map[validator.PublicKey]int
 }
 
 type reader struct {
@@ -84,8 +86,8 @@ type reader struct {
 	limit   int64
 	failure error // failure is the error with which reading text failed.
 	decoder *json.Decoder
-	// back is how many lines the decoder has read beyond the error. lineOf subtracts it.
-	back int
+	// linesAhead is how many lines the decoder has read beyond the error. lineOf subtracts it.
+	linesAhead int
 }
 
 func newReader(text io.Reader, limit int64, into *merged) *reader {
@@ -129,7 +131,7 @@ func (r *reader) values(depth int) error {
 			err = r.value(start, depth)
 		}
 		if err != nil {
-			return faultf("line %d: %w", r.lineOf(err), withoutContent(err))
+			return displayableErrorf("line %d: %w", r.lineOf(err), withoutContent(err))
 		}
 	}
 }
@@ -154,7 +156,7 @@ func (r *reader) lineOf(err error) int {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]
 		}
 	}
-	return r.lines + 1 - lineEnds(rest) - r.back
+	return r.lines + 1 - lineEnds(rest) - r.linesAhead
 }
 
 // value reads a history, a list of histories, or a string that contains a history. start is the value's first token.
@@ -174,11 +176,11 @@ func (r *reader) value(start json.Token, depth int) error {
 		return err
 	case isText && strings.HasPrefix(strings.TrimSpace(text), "{"):
 		if err := newReader(strings.NewReader(text), r.limit, r.merged).values(depth + 1); err != nil {
-			return faultf("in the string: %w", err)
+			return displayableErrorf("in the string: %w", err)
 		}
 		return nil
 	}
-	return faultf("expected a JSON object with a history")
+	return displayableErrorf("expected a JSON object with a history")
 }
 
 func (r *reader) next(depth int) error {
@@ -238,13 +240,13 @@ func (r *reader) decode(into any, check func(raw []byte) error) error {
 	at := 0
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		at = min(int(wrong.Offset), len(raw))
-	} else if ours, ok := errors.AsType[fault](err); ok {
+	} else if ours, ok := errors.AsType[displayableError](err); ok {
 		at = bytes.Index(raw, []byte(ours.value))
 	} else if errors.Is(err, validator.ErrPublicKey) {
 		at = bytes.Index(raw, []byte(`"pubkey"`))
 	}
-	r.back = lineEnds(raw[max(0, at):])
-	return fault{error: withoutContent(err)}
+	r.linesAhead = lineEnds(raw[max(0, at):])
+	return displayableError{error: withoutContent(err)}
 }
 
 func (r *reader) metadata() error {
@@ -255,9 +257,9 @@ func (r *reader) metadata() error {
 			return errNoMetadata
 		case m.Version != version:
 			err := fmt.Errorf("interchange_format_version is %s: only %s is supported", textfile.Quote(string(m.Version)), version)
-			return fault{err, "interchange_format_version"}
+			return displayableError{err, "interchange_format_version"}
 		case r.root != nil && !bytes.Equal(r.root, m.Root):
-			return fault{errors.New("the file has histories of two chains"), "genesis_validators_root"}
+			return displayableError{errors.New("the file has histories of two chains"), "genesis_validators_root"}
 		}
 		r.root = m.Root
 		return nil
@@ -270,7 +272,7 @@ func (r *reader) entries(hasKeys *bool) error {
 		return err
 	}
 	if start != json.Delim('[') {
-		return faultf("data is not a list")
+		return displayableErrorf("data is not a list")
 	}
 	for n := 1; r.decoder.More(); n++ {
 		var entry keyJSON
@@ -279,13 +281,13 @@ func (r *reader) entries(hasKeys *bool) error {
 			case entry.Status != nil && entry.Blocks == nil && entry.Attestations == nil:
 				return nil
 			case entry.PublicKey == nil:
-				return faultf("it has no pubkey")
+				return displayableErrorf("it has no pubkey")
 			}
 			*hasKeys = true
 			return r.add(entry, raw)
 		})
-		if _, ours := errors.AsType[fault](err); ours {
-			return faultf("entry %d: %w", n, err)
+		if _, ours := errors.AsType[displayableError](err); ours {
+			return displayableErrorf("entry %d: %w", n, err)
 		}
 		if err != nil {
 			return err
@@ -296,14 +298,14 @@ func (r *reader) entries(hasKeys *bool) error {
 }
 
 func (m *merged) add(entry keyJSON, raw []byte) error {
-	place, again := m.places[*entry.PublicKey]
+	place, again := m.positions[*entry.PublicKey]
 	if !again {
 		place = len(m.keys)
-		m.places[*entry.PublicKey] = place
+		m.positions[*entry.PublicKey] = place
 		m.keys = append(m.keys, Key{PublicKey: *entry.PublicKey})
 	}
 	if err := m.keys[place].add(entry, raw); err != nil {
-		return faultf("key %s: %w", entry.PublicKey, err)
+		return displayableErrorf("key %s: %w", entry.PublicKey, err)
 	}
 	return nil
 }

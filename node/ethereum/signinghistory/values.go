@@ -33,7 +33,7 @@ func (n *number) UnmarshalJSON(data []byte) error {
 	}
 	value, err := strconv.ParseUint(string(t), 10, 64)
 	if err != nil {
-		return fault{fmt.Errorf("%s is not a slot or epoch", textfile.Quote(string(t))), string(data)}
+		return displayableError{fmt.Errorf("%s is not a slot or epoch", textfile.Quote(string(t))), string(data)}
 	}
 	*n = number(value)
 	return nil
@@ -58,7 +58,7 @@ func (r *root) UnmarshalText(data []byte) error {
 	}
 	decoded, err := hex.DecodeString(strings.TrimPrefix(string(data), "0x"))
 	if err != nil || len(decoded) != 32 {
-		return fault{fmt.Errorf("a value of %d characters is not a root of 32 bytes", len(data)), `"` + string(data) + `"`}
+		return displayableError{fmt.Errorf("a value of %d characters is not a root of 32 bytes", len(data)), `"` + string(data) + `"`}
 	}
 	*r = decoded
 	return nil

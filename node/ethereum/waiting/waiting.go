@@ -105,7 +105,7 @@ const (
 	Stopped Code = "stopped"
 )
 
-// Reason says why deposits wait. When it is returned as an error, it ends a pass of the deposit controller early.
+// Reason says why deposits wait. When it is returned as an error, it ends an iteration of the deposit controller early.
 type Reason struct {
 	Code   Code
 	Detail string

@@ -38,7 +38,7 @@ var builds = []build{
 	{name: "sent-before-logged", phase: faults, expected: "not a logged attempt|is stopped", auditOnly: true, edits: []edit{
 		{"node/ethereum/deposits/sign.go", "failpoint.Reach(PointSigned)", `
 			for _, d := range signed {
-				_ = p.client.All(ctx, chain.SendTransaction(d.GetAttempt().GetRaw()))
+				_ = it.client.All(ctx, chain.SendTransaction(d.GetAttempt().GetRaw()))
 			}
 			failpoint.Reach(PointSigned)`},
 	}},

@@ -24,7 +24,7 @@ func (c Copies) Add(p Proposal, at time.Time) {
 	for _, r := range c.Signed {
 		r.BlocksSigned++
 		if p.Outcome == Lost || p.Outcome == Doubtful {
-			r.lose(p, at)
+			r.recordLoss(p, at)
 		}
 	}
 	unreported := p.Outcome == Landed && len(c.Signed) == 0
@@ -38,11 +38,11 @@ func (c Copies) Add(p Proposal, at time.Time) {
 		}
 	}
 	if p.Outcome == Landed {
-		c.land()
+		c.recordIncluded()
 	}
 }
 
-func (c Copies) land() {
+func (c Copies) recordIncluded() {
 	// A block does not clear a pod if a twin without a loss may have published it.
 	provesNothing := slices.ContainsFunc(c.Signed, func(r *Record) bool { return !r.GoesLast && r.inARow.Count == 0 })
 	for _, r := range c.Signed {
@@ -53,7 +53,7 @@ func (c Copies) land() {
 	}
 }
 
-func (r *Record) lose(p Proposal, at time.Time) {
+func (r *Record) recordLoss(p Proposal, at time.Time) {
 	if at.Before(r.pausedAt) {
 		return
 	}

@@ -1,7 +1,7 @@
 package message
 
 var blockHeader = container{
-	{"slot", keep{uint64s{}, slot}},
+	{"slot", saveAs{uint64s{}, slot}},
 	{"proposer_index", uint64s{}},
 	{"parent_root", roots},
 	{"state_root", roots},
@@ -30,7 +30,7 @@ var (
 
 func block(body container) container {
 	return container{
-		{"slot", keep{uint64s{}, slot}},
+		{"slot", saveAs{uint64s{}, slot}},
 		{"proposer_index", uint64s{}},
 		{"parent_root", roots},
 		{"state_root", roots},

@@ -29,7 +29,7 @@ func (c container) read(r *reader) ([32]byte, *Error) {
 func (c container) required(r *reader, roots *[maxFields][32]byte) *Error {
 	missing, err := c.fields(r, roots)
 	if err == nil && missing != 0 {
-		err = malformed("missing").in(c[bits.TrailingZeros32(missing)].name)
+		err = malformed("missing").withField(c[bits.TrailingZeros32(missing)].name)
 	}
 	return err
 }
@@ -46,7 +46,7 @@ func (c container) fields(r *reader, roots *[maxFields][32]byte) (missing uint32
 		i := c.index(name)
 		switch {
 		case i >= 0 && seen>>i&1 == 1:
-			err = malformed("duplicate").in(c[i].name)
+			err = malformed("duplicate").withField(c[i].name)
 		case r.peek() == 'n':
 			err = r.skip()
 		case i < 0:
@@ -56,7 +56,7 @@ func (c container) fields(r *reader, roots *[maxFields][32]byte) (missing uint32
 			missing ^= 1 << i
 			roots[i], err = c[i].schema.read(r)
 			if err != nil {
-				err = err.in(c[i].name)
+				err = err.withField(c[i].name)
 			}
 		}
 		if err != nil {
@@ -98,16 +98,16 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 }
 
 // record is the schema of a JSON object that is not hashed as a whole. Its root is that of one value inside the object. That
-// value is saved in reader.kept while the object is read, and the field root is its index there.
+// value is saved in reader.saved while the object is read, and the field root is its index there.
 type record struct {
 	container container
-	root      kept
+	root      savedField
 }
 
 func (c record) read(r *reader) ([32]byte, *Error) {
 	var roots [maxFields][32]byte
 	err := c.container.required(r, &roots)
-	return r.kept[c.root], err
+	return r.saved[c.root], err
 }
 
 // choice is an object whose schema depends on its members. The function receives the members that are not null, and returns
@@ -116,7 +116,7 @@ type choice func(members map[string][]byte) schema
 
 func (c choice) read(r *reader) ([32]byte, *Error) {
 	r.peek()
-	start := r.at
+	start := r.offset
 	members := make(map[string][]byte)
 	for name, err := range r.members() {
 		var value []byte
@@ -130,17 +130,17 @@ func (c choice) read(r *reader) ([32]byte, *Error) {
 			members[string(name)] = value
 		}
 	}
-	r.at = start
+	r.offset = start
 	return c(members).read(r)
 }
 
-// guess is the schema of the latest known fork, for a message that names a later one.
-type guess struct {
+// unknownForkSchema is the schema of the latest known fork, for a message that names a later one.
+type unknownForkSchema struct {
 	schema schema
 	fork   string
 }
 
-func (g guess) read(r *reader) ([32]byte, *Error) {
+func (g unknownForkSchema) read(r *reader) ([32]byte, *Error) {
 	doubt := "this version does not know the fork " + quote([]byte(g.fork))
 	root, err := g.schema.read(r)
 	if err != nil {
@@ -160,24 +160,24 @@ func (p byPreset) read(r *reader) ([32]byte, *Error) {
 	return p.mainnet.read(r)
 }
 
-// keep reads a basic value and also stores its root in reader.kept, for use after the request is read.
-type keep struct {
+// saveAs reads a basic value and also stores its root in reader.saved, for use after the request is read.
+type saveAs struct {
 	schema schema
-	as     kept
+	as     savedField
 }
 
-func (k keep) read(r *reader) ([32]byte, *Error) {
+func (k saveAs) read(r *reader) ([32]byte, *Error) {
 	root, err := k.schema.read(r)
-	r.kept[k.as] = root
+	r.saved[k.as] = root
 	return root, err
 }
 
-// kept identifies a value that the reader saves while it hashes a request, such as the slot. It is an index into
-// reader.kept.
-type kept int
+// savedField identifies a value that the reader saves while it hashes a request, such as the slot. It is an index into
+// reader.saved.
+type savedField int
 
 const (
-	slot kept = iota
+	slot savedField = iota
 	epoch
 	sourceEpoch
 	sourceRoot
@@ -189,5 +189,5 @@ const (
 	forkEpoch
 	genesisValidatorsRoot
 	feeRecipient
-	keptValues
+	savedFieldCount
 )

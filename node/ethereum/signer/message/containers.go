@@ -21,11 +21,11 @@ var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
 // attestationData is the schema of AttestationData. Reading it also saves the slot and the checkpoints for the slashing rules.
 // Never use it within a block, because the attestation's slot would overwrite the block's slot.
 var attestationData = container{
-	{"slot", keep{uint64s{}, slot}},
+	{"slot", saveAs{uint64s{}, slot}},
 	{"index", uint64s{}},
 	{"beacon_block_root", roots},
-	{"source", container{{"epoch", keep{uint64s{}, sourceEpoch}}, {"root", keep{roots, sourceRoot}}}},
-	{"target", container{{"epoch", keep{uint64s{}, targetEpoch}}, {"root", keep{roots, targetRoot}}}},
+	{"source", container{{"epoch", saveAs{uint64s{}, sourceEpoch}}, {"root", saveAs{roots, sourceRoot}}}},
+	{"target", container{{"epoch", saveAs{uint64s{}, targetEpoch}}, {"root", saveAs{roots, targetRoot}}}},
 }
 
 // These are the schemas of the attestation inside an aggregate. Each fork that changed the format has its own.
@@ -82,7 +82,7 @@ func eitherShape(payload map[string][]byte, object schema) schema {
 		object = container{{"data", object}}
 	}
 	if fork := version(payload); fork != "" && fork != "GLOAS" && !beforeGloas[fork] {
-		return guess{object, fork}
+		return unknownForkSchema{object, fork}
 	}
 	return object
 }
@@ -99,14 +99,14 @@ func version(payload map[string][]byte) string {
 	return strings.ToUpper(strings.Trim(string(payload["version"]), `"`))
 }
 
-var syncMessage = record{container{{"beacon_block_root", keep{roots, blockRoot}}, {"slot", keep{uint64s{}, slot}}}, blockRoot}
+var syncMessage = record{container{{"beacon_block_root", saveAs{roots, blockRoot}}, {"slot", saveAs{uint64s{}, slot}}}, blockRoot}
 
-var syncSelection = container{{"slot", keep{uint64s{}, slot}}, {"subcommittee_index", uint64s{}}}
+var syncSelection = container{{"slot", saveAs{uint64s{}, slot}}, {"subcommittee_index", uint64s{}}}
 
 var syncContribution = container{
 	{"aggregator_index", uint64s{}},
 	{"contribution", container{
-		{"slot", keep{uint64s{}, slot}},
+		{"slot", saveAs{uint64s{}, slot}},
 		{"beacon_block_root", roots},
 		{"subcommittee_index", uint64s{}},
 		{"aggregation_bits", byPreset{vector(16), vector(1)}},
@@ -116,7 +116,7 @@ var syncContribution = container{
 }
 
 var registration = container{
-	{"fee_recipient", keep{addresses, feeRecipient}},
+	{"fee_recipient", saveAs{addresses, feeRecipient}},
 	{"gas_limit", uint64s{}},
 	{"timestamp", uint64s{}},
 	{"pubkey", publicKeys},

@@ -39,8 +39,8 @@ func malformed(format string, args ...any) *Error {
 	return &Error{Kind: Malformed, Detail: fmt.Sprintf(format, args...)}
 }
 
-// in prepends name to the error's field path.
-func (e *Error) in(name string) *Error {
+// withField prepends name to the error's field path.
+func (e *Error) withField(name string) *Error {
 	if e.Field != "" && !strings.HasPrefix(e.Field, "[") {
 		name += "."
 	}
@@ -48,15 +48,15 @@ func (e *Error) in(name string) *Error {
 	return e
 }
 
-// at prepends an array index to the error's field path.
-func (e *Error) at(i uint64) *Error { return e.in("[" + strconv.FormatUint(i, 10) + "]") }
+// withIndex prepends an array index to the error's field path.
+func (e *Error) withIndex(i uint64) *Error { return e.withField("[" + strconv.FormatUint(i, 10) + "]") }
 
-// quoted is the maximum number of bytes that an error quotes.
-const quoted = 40
+// maxQuoted is the maximum number of bytes that an error quotes.
+const maxQuoted = 40
 
 func quote(value []byte) string {
-	if len(value) > quoted {
-		return strconv.Quote(string(value[:quoted])) + "…"
+	if len(value) > maxQuoted {
+		return strconv.Quote(string(value[:maxQuoted])) + "…"
 	}
 	return strconv.Quote(string(value))
 }

@@ -85,7 +85,7 @@ func typeOf(body []byte) (Type, *Error) {
 		case string(name) == "type":
 			text, err := r.text()
 			if err != nil {
-				return "", err.in("type")
+				return "", err.withField("type")
 			}
 			return parseType(text)
 		}
@@ -93,5 +93,5 @@ func typeOf(body []byte) (Type, *Error) {
 			return "", err
 		}
 	}
-	return "", malformed("missing").in("type")
+	return "", malformed("missing").withField("type")
 }

@@ -106,9 +106,9 @@ func (r *operationRequest) exit(op *Operation, d ExitDomain) *Error {
 	index, indexErr := strconv.ParseUint(r.Exit.Index.String(), 10, 64)
 	switch {
 	case epochErr != nil || indexErr != nil:
-		return malformed("expected epoch and validator_index as numbers").in("voluntary_exit")
+		return malformed("expected epoch and validator_index as numbers").withField("voluntary_exit")
 	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]) || len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
-		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).in("fork_info")
+		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).withField("fork_info")
 	}
 	op.Epoch = epoch
 	op.ValidatorIndex = index
@@ -121,15 +121,15 @@ func (r *operationRequest) deposit(op *Operation, network Network) *Error {
 	amount, err := strconv.ParseUint(d.Amount.String(), 10, 64)
 	switch {
 	case err != nil || len(d.Pubkey) != len(op.Deposit.PublicKey) || len(d.Credentials) != len(op.Deposit.Credentials):
-		return malformed("expected pubkey, withdrawal_credentials and amount").in("deposit")
+		return malformed("expected pubkey, withdrawal_credentials and amount").withField("deposit")
 	case !bytes.Equal(d.Version, network.GenesisForkVersion[:]):
-		return malformed("expected the genesis_fork_version 0x%x: with another one the stake is lost", network.GenesisForkVersion).in("deposit")
+		return malformed("expected the genesis_fork_version 0x%x: with another one the stake is lost", network.GenesisForkVersion).withField("deposit")
 	}
 	op.Deposit = validator.DepositData{
 		PublicKey: validator.PublicKey(d.Pubkey), Credentials: validator.Credentials(d.Credentials), AmountGwei: amount,
 	}
 	if err := cmp.Or(op.Deposit.Credentials.Check(), validator.CheckAmount(amount, op.Deposit.Credentials)); err != nil {
-		return malformed("%v", err).in("deposit")
+		return malformed("%v", err).withField("deposit")
 	}
 	op.Root = op.Deposit.SigningRoot(network.GenesisForkVersion)
 	return nil

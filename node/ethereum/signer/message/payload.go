@@ -5,16 +5,16 @@ package message
 
 var payloadVote = container{
 	{"beacon_block_root", roots},
-	{"slot", keep{uint64s{}, slot}},
+	{"slot", saveAs{uint64s{}, slot}},
 	{"payload_present", booleans{}},
 	{"blob_data_available", booleans{}},
 }
 
 var proposerPreferences = container{
 	{"dependent_root", roots},
-	{"proposal_slot", keep{uint64s{}, slot}},
+	{"proposal_slot", saveAs{uint64s{}, slot}},
 	{"validator_index", uint64s{}},
-	{"fee_recipient", keep{addresses, feeRecipient}},
+	{"fee_recipient", saveAs{addresses, feeRecipient}},
 	{"target_gas_limit", uint64s{}},
 }
 
@@ -30,7 +30,7 @@ var payloadEnvelope = progressive{
 
 var executionPayload = progressive{
 	{"parent_hash", roots},
-	{"fee_recipient", keep{addresses, feeRecipient}},
+	{"fee_recipient", saveAs{addresses, feeRecipient}},
 	{"state_root", roots},
 	{"receipts_root", roots},
 	{"logs_bloom", vector(256)},
@@ -52,7 +52,7 @@ var executionPayload = progressive{
 	{"blob_gas_used", uint64s{}},
 	{"excess_blob_gas", uint64s{}},
 	{"block_access_list", byteList(0)},
-	{"slot_number", keep{uint64s{}, slot}},
+	{"slot_number", saveAs{uint64s{}, slot}},
 }
 
 var executionRequests = progressive{

@@ -9,9 +9,9 @@ import (
 // reader reads JSON without copying it: a signing request can be megabytes long.
 type reader struct {
 	data    []byte
-	at      int
+	offset  int
 	minimal bool // minimal selects the minimal preset.
-	kept    [keptValues][32]byte
+	saved   [savedFieldCount][32]byte
 	// ignored counts the members that no schema names.
 	ignored int
 	// doubt says why the schema may not be the one of the message's fork. It is empty if there is no such reason.
@@ -20,8 +20,8 @@ type reader struct {
 
 // peek skips white space and returns the next byte, 0 at the end.
 func (r *reader) peek() byte {
-	for ; r.at < len(r.data); r.at++ {
-		switch c := r.data[r.at]; c {
+	for ; r.offset < len(r.data); r.offset++ {
+		switch c := r.data[r.offset]; c {
 		case ' ', '\t', '\r', '\n':
 		default:
 			return c
@@ -35,7 +35,7 @@ func (r *reader) accept(c byte) bool {
 	if r.peek() != c {
 		return false
 	}
-	r.at++
+	r.offset++
 	return true
 }
 
@@ -102,14 +102,14 @@ func (r *reader) more(bracket byte, first bool) (bool, *Error) {
 
 // text reads a string.
 func (r *reader) text() ([]byte, *Error) {
-	inner, err := r.plain()
+	inner, err := r.rawString()
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range inner {
 		if c == '\\' || c < ' ' {
 			var text string
-			if json.Unmarshal(r.data[r.at-len(inner)-2:r.at], &text) != nil {
+			if json.Unmarshal(r.data[r.offset-len(inner)-2:r.offset], &text) != nil {
 				return nil, malformed("invalid JSON string %s", quote(inner))
 			}
 			return []byte(text), nil
@@ -118,17 +118,17 @@ func (r *reader) text() ([]byte, *Error) {
 	return inner, nil
 }
 
-// plain reads a string without decoding its escapes. It is meant for hexadecimal and decimal digits, which clients never
+// rawString reads a string without decoding its escapes. It is meant for hexadecimal and decimal digits, which clients never
 // escape.
-func (r *reader) plain() ([]byte, *Error) {
+func (r *reader) rawString() ([]byte, *Error) {
 	if r.peek() != '"' {
 		return nil, r.unexpected("a string")
 	}
-	start := r.at + 1
+	start := r.offset + 1
 	for end := start; ; end++ {
 		length := bytes.IndexByte(r.data[end:], '"')
 		if length < 0 {
-			r.at = len(r.data)
+			r.offset = len(r.data)
 			return nil, r.unexpected("")
 		}
 		end += length
@@ -137,7 +137,7 @@ func (r *reader) plain() ([]byte, *Error) {
 			backslashes++
 		}
 		if backslashes%2 == 0 {
-			r.at = end + 1
+			r.offset = end + 1
 			return r.data[start:end], nil
 		}
 	}
@@ -146,11 +146,11 @@ func (r *reader) plain() ([]byte, *Error) {
 // literal reads a number, true, false or null.
 func (r *reader) literal() []byte {
 	r.peek()
-	start := r.at
-	for ; r.at < len(r.data); r.at++ {
-		switch r.data[r.at] {
+	start := r.offset
+	for ; r.offset < len(r.data); r.offset++ {
+		switch r.data[r.offset] {
 		case ' ', '\t', '\r', '\n', ',', ':', '{', '}', '[', ']', '"':
-			return r.data[start:r.at]
+			return r.data[start:r.offset]
 		}
 	}
 	return r.data[start:]
@@ -159,28 +159,28 @@ func (r *reader) literal() []byte {
 // value reads any value and returns its bytes. It does not validate the value, but only matches quotes and counts brackets.
 func (r *reader) value() ([]byte, *Error) {
 	r.peek()
-	start := r.at
+	start := r.offset
 	for depth := 0; ; {
 		switch r.peek() {
 		case 0:
 			return nil, r.unexpected("")
 		case '"':
-			if _, err := r.plain(); err != nil {
+			if _, err := r.rawString(); err != nil {
 				return nil, err
 			}
 		case '{', '[':
 			depth++
-			r.at++
+			r.offset++
 		case '}', ']':
 			depth--
-			r.at++
+			r.offset++
 		case ',', ':':
-			r.at++
+			r.offset++
 		default:
 			r.literal()
 		}
 		if depth <= 0 {
-			return r.data[start:r.at], nil
+			return r.data[start:r.offset], nil
 		}
 	}
 }
@@ -198,5 +198,5 @@ func (r *reader) unexpected(wanted string) *Error {
 	if r.peek() == 0 {
 		return malformed("incomplete JSON")
 	}
-	return malformed("expected %s, got %s", wanted, quote(r.data[r.at:]))
+	return malformed("expected %s, got %s", wanted, quote(r.data[r.offset:]))
 }

@@ -9,11 +9,11 @@ import (
 
 var forkInfo = record{container{
 	{"fork", record{container{
-		{"previous_version", keep{vector(4), previousVersion}},
-		{"current_version", keep{vector(4), currentVersion}},
-		{"epoch", keep{uint64s{}, forkEpoch}},
+		{"previous_version", saveAs{vector(4), previousVersion}},
+		{"current_version", saveAs{vector(4), currentVersion}},
+		{"epoch", saveAs{uint64s{}, forkEpoch}},
 	}, currentVersion}},
-	{"genesis_validators_root", keep{roots, genesisValidatorsRoot}},
+	{"genesis_validators_root", saveAs{roots, genesisValidatorsRoot}},
 }, genesisValidatorsRoot}
 
 // read parses a request and computes its signing root. It reads the request's payload with the given schema.
@@ -26,7 +26,7 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	switch {
 	case err != nil:
 		return nil, err
-	case r.peek() != 0 || r.at < len(body):
+	case r.peek() != 0 || r.offset < len(body):
 		return nil, malformed("unexpected data after the JSON object")
 	case missing&1 != 0:
 		return nil, &Error{Kind: Incomplete, Field: s.payload, Detail: "missing"}
@@ -59,19 +59,19 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 
 // message builds a Message from the values that the reader has saved. The caller sets its Root.
 func (s *spec) message(name Type, r *reader) *Message {
-	message := &Message{Type: name, HasFork: !s.genesis, Slot: r.number(slot)}
+	message := &Message{Type: name, HasFork: !s.genesis, Slot: r.savedUint64(slot)}
 	if message.HasFork {
-		message.GenesisValidatorsRoot = r.kept[genesisValidatorsRoot]
+		message.GenesisValidatorsRoot = r.saved[genesisValidatorsRoot]
 	}
 	switch name { //nolint:exhaustive // no rule concerns the others
 	case TypeBlock, TypeBlockV2:
-		message.Block = &Block{Slot: r.number(slot)}
+		message.Block = &Block{Slot: r.savedUint64(slot)}
 	case TypeValidatorRegistration, TypeProposerPreferences, TypeExecutionPayloadEnvelope:
-		message.FeeRecipient = new([20]byte(r.kept[feeRecipient][:]))
+		message.FeeRecipient = new([20]byte(r.saved[feeRecipient][:]))
 	case TypeAttestation:
 		message.Attestation = &Attestation{
-			Slot: r.number(slot), Source: r.number(sourceEpoch), Target: r.number(targetEpoch),
-			SourceRoot: r.kept[sourceRoot], TargetRoot: r.kept[targetRoot],
+			Slot: r.savedUint64(slot), Source: r.savedUint64(sourceEpoch), Target: r.savedUint64(targetEpoch),
+			SourceRoot: r.saved[sourceRoot], TargetRoot: r.saved[targetRoot],
 		}
 	}
 	return message
@@ -80,18 +80,18 @@ func (s *spec) message(name Type, r *reader) *Message {
 // epochOf returns the epoch that determines the message's fork.
 func (s *spec) epochOf(r *reader, slotsPerEpoch uint64) uint64 {
 	if s.epoch == slot {
-		return r.number(slot) / slotsPerEpoch
+		return r.savedUint64(slot) / slotsPerEpoch
 	}
-	return r.number(s.epoch)
+	return r.savedUint64(s.epoch)
 }
 
 // forkVersion returns the version that the request's fork_info has for an epoch.
 func (r *reader) forkVersion(at uint64) [4]byte {
-	if at < r.number(forkEpoch) {
-		return [4]byte(r.kept[previousVersion][:])
+	if at < r.savedUint64(forkEpoch) {
+		return [4]byte(r.saved[previousVersion][:])
 	}
-	return [4]byte(r.kept[currentVersion][:])
+	return [4]byte(r.saved[currentVersion][:])
 }
 
-// number returns a saved value as a uint64.
-func (r *reader) number(k kept) uint64 { return binary.LittleEndian.Uint64(r.kept[k][:]) }
+// savedUint64 returns a saved value as a uint64.
+func (r *reader) savedUint64(k savedField) uint64 { return binary.LittleEndian.Uint64(r.saved[k][:]) }

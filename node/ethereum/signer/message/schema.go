@@ -51,7 +51,7 @@ func (r *reader) digits() (digits []byte, err *Error) {
 	if bare {
 		digits = r.literal()
 	} else {
-		digits, err = r.plain()
+		digits, err = r.rawString()
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func (booleans) read(r *reader) ([32]byte, *Error) {
 
 // hex reads a string of hexadecimal digits, and strips the 0x prefix if there is one.
 func (r *reader) hex() ([]byte, *Error) {
-	digits, err := r.plain()
+	digits, err := r.rawString()
 	if err == nil && len(digits) > 1 && digits[0] == '0' && digits[1] == 'x' {
 		digits = digits[2:]
 	}
@@ -213,7 +213,7 @@ func (l list) read(r *reader) ([32]byte, *Error) {
 		}
 		root, err := l.element.read(r)
 		if err != nil {
-			return root, err.at(i)
+			return root, err.withIndex(i)
 		}
 		tree.Add(root)
 		length++
@@ -238,7 +238,7 @@ func (limit uint64List) read(r *reader) ([32]byte, *Error) {
 		}
 		n, err := r.uint64()
 		if err != nil {
-			return [32]byte{}, err.at(i)
+			return [32]byte{}, err.withIndex(i)
 		}
 		packed = binary.LittleEndian.AppendUint64(packed, n)
 	}

@@ -29,9 +29,9 @@ const (
 	TypePayloadAttestation Type = "PAYLOAD_ATTESTATION"
 )
 
-// notSigned lists the request types of the Web3Signer API that this signer rejects, each with the reason for the error
+// unsupportedTypes lists the request types of the Web3Signer API that this signer rejects, each with the reason for the error
 // message.
-var notSigned = map[Type]string{
+var unsupportedTypes = map[Type]string{
 	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit, or with --signer-operations for callers that name no pod",
 	"DEPOSIT":               "deposits are signed with keysteward keys generate, or with --signer-operations for admins that name no pod",
 	"EXECUTION_PAYLOAD_BID": "only builders sign bids",
@@ -45,7 +45,7 @@ type spec struct {
 	domain     [4]byte
 	// epoch says which value of the message determines its fork: the epoch, the target epoch, or the slot. A slot is
 	// converted to its epoch.
-	epoch  kept
+	epoch  savedField
 	schema schema
 	// alternative is a second schema for the payload. It is tried if the first does not yield the signing root that the
 	// request states.
@@ -58,9 +58,9 @@ var specs = map[Type]*spec{
 	TypeAttestation:  {payload: "attestation", domain: [4]byte{1}, epoch: targetEpoch, schema: attestationData},
 	TypeBlock:        {payload: "block", domain: [4]byte{0}, schema: phase0Block},
 	TypeBlockV2:      {payload: "beacon_block", domain: [4]byte{0}, schema: versionedBlock},
-	TypeRandaoReveal: {payload: "randao_reveal", domain: [4]byte{2}, epoch: epoch, schema: container{{"epoch", keep{uint64s{}, epoch}}}},
+	TypeRandaoReveal: {payload: "randao_reveal", domain: [4]byte{2}, epoch: epoch, schema: container{{"epoch", saveAs{uint64s{}, epoch}}}},
 	TypeAggregationSlot: {
-		payload: "aggregation_slot", domain: [4]byte{5}, schema: container{{"slot", keep{uint64s{}, slot}}},
+		payload: "aggregation_slot", domain: [4]byte{5}, schema: container{{"slot", saveAs{uint64s{}, slot}}},
 	},
 	TypeAggregateAndProof:           aggregates,
 	TypeAggregateAndProofV2:         aggregates,
@@ -117,11 +117,11 @@ func parseType(text []byte) (Type, *Error) {
 		return Type(text), nil
 	}
 	name := Type(bytes.ToUpper(text))
-	if reason := notSigned[name]; reason != "" {
+	if reason := unsupportedTypes[name]; reason != "" {
 		return "", &Error{Kind: NotSigned, Field: "type", Detail: string(name) + " is not signed here: " + reason}
 	}
 	if specs[name] == nil {
-		return "", malformed("unknown type %s", quote(text)).in("type")
+		return "", malformed("unknown type %s", quote(text)).withField("type")
 	}
 	return name, nil
 }

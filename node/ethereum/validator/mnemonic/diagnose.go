@@ -92,9 +92,9 @@ func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 	}
 	fewest := min(maxEdits, len(letters)/2)
 	for index, word := range l.folded {
-		count := edits(letters, []rune(word))
+		count := editDistance(letters, []rune(word))
 		if abbreviated {
-			count = min(count, edits(letters, []rune(abbreviate(word))))
+			count = min(count, editDistance(letters, []rune(abbreviate(word))))
 		}
 		if count < fewest {
 			fewest = count
@@ -110,10 +110,10 @@ func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 	return indexes
 }
 
-// edits counts added, missing, wrong and swapped letters (optimal string alignment).
+// editDistance counts added, missing, wrong and swapped letters (optimal string alignment).
 //
 //nolint:gosec // nearest bounds the lengths
-func edits(a, b []rune) int {
+func editDistance(a, b []rune) int {
 	var d [maxLetters + 1][maxLetters + 1]int
 	for i := range len(a) + 1 {
 		for j := range len(b) + 1 {

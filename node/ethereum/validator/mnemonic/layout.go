@@ -53,7 +53,7 @@ func wordsOf(text string) ([]string, error) {
 		labels = append(labels, label{number, len(words)})
 	}
 	if len(labels) > 0 {
-		return ordered(withoutCaptions(words, labels), labels)
+		return orderByNumbers(withoutCaptions(words, labels), labels)
 	}
 	if len(words) < minWords {
 		if split := splitUnspaced(strings.Join(words, "")); len(split) > len(words) {
@@ -79,10 +79,10 @@ func withoutCaptions(words []string, labels []label) []string {
 	return kept
 }
 
-// ordered puts the words of a numbered mnemonic in the order of their numbers, which can start at 1 or 0. If there are as many
+// orderByNumbers puts the words of a numbered mnemonic in the order of their numbers, which can start at 1 or 0. If there are as many
 // numbers as words, the nth number belongs to the nth word, whether it is written before, after or above it. Otherwise each
 // number belongs to the next word, and the words after that continue the count, as in "1. cable fence 3. ocean".
-func ordered(words []string, labels []label) ([]string, error) {
+func orderByNumbers(words []string, labels []label) ([]string, error) {
 	first := 1
 	if slices.ContainsFunc(labels, func(l label) bool { return l.number == 0 }) {
 		first = 0

@@ -29,8 +29,8 @@ type committee struct {
 	Validators []Number `json:"validators"`
 }
 
-// fromState calls read with the head state. If the beacon node refuses that, it tries the state at the given slot.
-func fromState[T any](slot uint64, read func(statePath string) (T, error)) (T, error) {
+// readFromState calls read with the head state. If the beacon node refuses that, it tries the state at the given slot.
+func readFromState[T any](slot uint64, read func(statePath string) (T, error)) (T, error) {
 	result, err := read("/eth/v1/beacon/states/" + StateHead)
 	if IsRefusal(err) {
 		return read(fmt.Sprint("/eth/v1/beacon/states/", slot))
@@ -40,7 +40,7 @@ func fromState[T any](slot uint64, read func(statePath string) (T, error)) (T, e
 
 // Committees reads the attestation committees of an epoch. An empty list is an error.
 func (c *Client) Committees(ctx context.Context, epoch, perEpoch uint64) (*Committees, error) {
-	return fromState(epoch*perEpoch, func(statePath string) (*Committees, error) {
+	return readFromState(epoch*perEpoch, func(statePath string) (*Committees, error) {
 		k := &Committees{FirstSlot: epoch * perEpoch, Members: make(map[CommitteeID][]uint32)}
 		_, err := ReadList(ctx, c, fmt.Sprint(statePath, "/committees?epoch=", epoch), func(one committee) error {
 			if uint64(one.Slot)/perEpoch != epoch {
@@ -112,7 +112,7 @@ func (k *Committees) AddVoters(voters *Bits, a Attestation) error {
 
 // SyncCommittee returns the validator of each seat. A validator can have several seats.
 func (c *Client) SyncCommittee(ctx context.Context, epoch, perEpoch uint64) ([]Number, error) {
-	return fromState(epoch*perEpoch, func(statePath string) ([]Number, error) {
+	return readFromState(epoch*perEpoch, func(statePath string) ([]Number, error) {
 		data, err := GetData[struct {
 			Validators []Number `json:"validators"`
 		}](ctx, c, fmt.Sprint(statePath, "/sync_committees?epoch=", epoch))

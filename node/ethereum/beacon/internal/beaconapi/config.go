@@ -37,7 +37,7 @@ type Config struct {
 	Network validator.Network
 	// GenesisTime is that of the expected network, in Unix seconds. 0 accepts any.
 	GenesisTime uint64
-	// Every is the time between the starts of two sweeps. A sweep checks the validators of all keys once. 0 means Epoch.
+	// Every is the time between the starts of two scans. A scan checks the validators of all keys once. 0 means Epoch.
 	Every time.Duration
 	// Batch is the number of keys per request; 0 means 500.
 	Batch int

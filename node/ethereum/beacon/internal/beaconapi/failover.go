@@ -13,9 +13,9 @@ import (
 type Nodes struct {
 	Config  Config
 	Clients []*Client
-	// serving is the index in Clients of the node in use.
-	serving atomic.Int64
-	heads   atomic.Pointer[Heads]
+	// currentIndex is the index in Clients of the node in use.
+	currentIndex atomic.Int64
+	heads        atomic.Pointer[Heads]
 }
 
 // NewNodes creates the clients without connecting. Errors wrap ErrConfig.
@@ -37,20 +37,20 @@ func NewNodes(cfg Config) (*Nodes, error) {
 }
 
 // Current returns the node in use.
-func (n *Nodes) Current() *Client { return n.Clients[n.serving.Load()] }
+func (n *Nodes) Current() *Client { return n.Clients[n.currentIndex.Load()] }
 
 // FailOver switches to the node that follows the failed one.
 func (n *Nodes) FailOver(failed *Client) {
-	n.serving.Store(int64((slices.Index(n.Clients, failed) + 1) % len(n.Clients)))
+	n.currentIndex.Store(int64((slices.Index(n.Clients, failed) + 1) % len(n.Clients)))
 }
 
 // Try calls do with one node after another, beginning with the node in use and ending with those that are behind. It stops when
 // a call succeeds, or when it fails with an error that switching nodes would not fix.
 func (n *Nodes) Try(ctx context.Context, do func(*Client) error) (err error) {
-	for _, c := range n.inOrder(ctx) {
+	for _, c := range n.failoverOrder(ctx) {
 		failure := do(c)
 		if !isFaultOfNode(failure) {
-			n.serving.Store(int64(slices.Index(n.Clients, c)))
+			n.currentIndex.Store(int64(slices.Index(n.Clients, c)))
 			return failure
 		}
 		// The switch happens even if ctx has ended, so that the caller's next attempt does not hang on the same node.

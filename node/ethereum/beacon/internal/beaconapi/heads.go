@@ -14,8 +14,8 @@ import (
 const (
 	// MaxLag is the number of slots by which the head of a healthy beacon node can be behind that of another.
 	MaxLag = 3
-	// headsLife is how long one comparison decides the order of the nodes.
-	headsLife = 12 * time.Second
+	// headsCacheTTL is how long one comparison decides the order of the nodes.
+	headsCacheTTL = 12 * time.Second
 	// headsTimeout limits how long a node that hangs can delay the use of the others.
 	headsTimeout = 2 * time.Second
 )
@@ -66,16 +66,16 @@ func (n *Nodes) ReadHeads(ctx context.Context) *Heads {
 	return heads
 }
 
-// inOrder returns the nodes from the one in use on, except that those which are behind come last.
-func (n *Nodes) inOrder(ctx context.Context) []*Client {
+// failoverOrder returns the nodes from the one in use on, except that those which are behind come last.
+func (n *Nodes) failoverOrder(ctx context.Context) []*Client {
 	if len(n.Clients) == 1 {
 		return n.Clients
 	}
 	heads := n.heads.Load()
-	if heads == nil || time.Since(heads.At) >= headsLife {
+	if heads == nil || time.Since(heads.At) >= headsCacheTTL {
 		heads = n.ReadHeads(ctx)
 	}
-	first := n.serving.Load()
+	first := n.currentIndex.Load()
 	order := slices.Concat(n.Clients[first:], n.Clients[:first])
 	slices.SortStableFunc(order, func(a, b *Client) int { return cmp.Compare(heads.Lag(a), heads.Lag(b)) })
 	return order

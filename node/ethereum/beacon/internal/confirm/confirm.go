@@ -101,7 +101,7 @@ func (c Confirmation) Check(urls []string) error {
 //
 // Once enough beacon nodes have returned the same source and target, that pair stays confirmed for its epoch. Checking a vote
 // for a confirmed pair takes no lock. Any other vote triggers a query to each beacon node that was not yet asked in this slot
-// (witness.go), and is then decided by the nodes' latest answers. So the number of queries does not depend on what pods request.
+// (beaconnode.go), and is then decided by the nodes' latest answers. So the number of queries does not depend on what pods request.
 type Confirmer struct {
 	Confirmation
 
@@ -115,9 +115,9 @@ type Confirmer struct {
 	// lock.
 	confirmed atomic.Pointer[[]confirmedVote]
 
-	mu        sync.Mutex
-	witnesses []*witness
-	// changed wakes the waiting requests: it is closed and replaced whenever the state of a beacon node in witnesses changes.
+	mu          sync.Mutex
+	beaconNodes []*beaconNode
+	// changed wakes the waiting requests: it is closed and replaced whenever the state of a beacon node changes.
 	changed chan struct{}
 	// unconfirmed and disputed summarize the votes that were allowed although too few beacon nodes confirmed them. A vote is
 	// counted in disputed if a beacon node disagreed with it, and in unconfirmed otherwise.
@@ -159,7 +159,7 @@ func NewConfirmer(
 		if slices.ContainsFunc(n.Clients[:i], func(other *beaconapi.Client) bool { return other.Host == node.Host }) {
 			name = fmt.Sprintf("%s#%d", node.Host, i+1)
 		}
-		c.witnesses = append(c.witnesses, &witness{client: node, name: name, questions: make(chan question, 1)})
+		c.beaconNodes = append(c.beaconNodes, &beaconNode{client: node, name: name, queries: make(chan voteQuery, 1)})
 	}
 	c.metrics, err = newConfirmMetrics(n.Config.Metrics, c)
 	return c, err
@@ -171,10 +171,10 @@ func NewConfirmer(
 func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	defer c.cfg.HTTP.CloseIdleConnections()
 	var asking sync.WaitGroup
-	for _, w := range c.witnesses {
-		asking.Go(func() { c.serve(ctx, w) })
+	for _, w := range c.beaconNodes {
+		asking.Go(func() { c.runQueries(ctx, w) })
 	}
-	asking.Go(func() { c.followSchedule(ctx) })
+	asking.Go(func() { c.watchSchedule(ctx) })
 	halfEpoch := c.clock.Epoch() / 2
 	offset := halfEpoch + c.clock.Slot/2
 	for {
@@ -189,8 +189,8 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	asking.Wait()
 }
 
-// followSchedule reads the chain's configuration once per epoch, because an upgrade of the beacon nodes can schedule a fork.
-func (c *Confirmer) followSchedule(ctx context.Context) {
+// watchSchedule reads the chain's configuration once per epoch, because an upgrade of the beacon nodes can schedule a fork.
+func (c *Confirmer) watchSchedule(ctx context.Context) {
 	for {
 		err := c.nodes.Try(ctx, func(node *beaconapi.Client) error {
 			s, err := node.Schedule(ctx)
@@ -244,16 +244,16 @@ func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	c.askAll(now)
 	deadline := time.NewTimer(maxWait)
 	defer deadline.Stop()
-	for changed := c.awaited(v, present); changed != nil; changed = c.awaited(v, present) {
+	for changed := c.stateChanged(v, present); changed != nil; changed = c.stateChanged(v, present) {
 		select {
 		case <-changed:
 		case <-ctx.Done(): // A vote that is repeated in short requests never reaches the other deadline.
-			if c.giveUpWaiting() {
+			if c.markSlowNodesSilent() {
 				return ErrUndecided
 			}
 			return c.decide(v, present, now)
 		case <-deadline.C:
-			c.giveUpWaiting()
+			c.markSlowNodesSilent()
 			return c.decide(v, present, now)
 		}
 	}
@@ -278,15 +278,15 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 	return false
 }
 
-// awaited returns a channel that is closed when the state of any beacon node changes. It returns nil if the vote is confirmed,
+// stateChanged returns a channel that is closed when the state of any beacon node changes. It returns nil if the vote is confirmed,
 // or if no pending answer is worth waiting for.
-func (c *Confirmer) awaited(v Vote, present uint64) <-chan struct{} {
+func (c *Confirmer) stateChanged(v Vote, present uint64) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isConfirmed(v) {
 		return nil
 	}
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		if w.asking && !w.silent && (!w.awaitsBlock() || c.stanceOf(w, v, present) != inFavor) {
 			return c.changed
 		}
@@ -304,7 +304,7 @@ const (
 )
 
 // stanceOf compares a vote with the beacon node's last answer of the present epoch. The caller holds the lock.
-func (c *Confirmer) stanceOf(w *witness, v Vote, present uint64) stance {
+func (c *Confirmer) stanceOf(w *beaconNode, v Vote, present uint64) stance {
 	seen := c.voteOf(w, present)
 	switch {
 	case seen == nil && w.dissents:
@@ -323,7 +323,7 @@ func (c *Confirmer) stanceOf(w *witness, v Vote, present uint64) stance {
 
 // voteOf returns the attestation data that the beacon node last reported, if that data is for the same epoch as slot.
 // Otherwise it returns nil.
-func (c *Confirmer) voteOf(w *witness, slot uint64) *Vote {
+func (c *Confirmer) voteOf(w *beaconNode, slot uint64) *Vote {
 	if w.vote == nil || w.vote.Slot/c.clock.PerEpoch != slot/c.clock.PerEpoch {
 		return nil
 	}
@@ -342,7 +342,7 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 	// so once they get the slot's block. unheard counts the nodes that wait for that block and are neither for nor against the
 	// vote yet.
 	var opposed, hopeful, unheard int
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		s := c.stanceOf(w, v, present)
 		if s == against {
 			opposed++
@@ -369,9 +369,9 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 	}
 	switch {
 	case !refuses:
-		c.unconfirmed.add(now, detail, c.doubtMemory())
+		c.unconfirmed.add(now, detail, c.doubtRetention())
 	case c.Mode == Warn:
-		c.disputed.add(now, detail, c.doubtMemory())
+		c.disputed.add(now, detail, c.doubtRetention())
 	case opposed == 0:
 		return fmt.Errorf("%w: %s", ErrUnopposed, detail)
 	default:
@@ -382,8 +382,8 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 
 // explain describes a vote and the view of each beacon node. The caller holds the lock.
 func (c *Confirmer) explain(v Vote, present uint64) string {
-	views := make([]string, len(c.witnesses))
-	for i, w := range c.witnesses {
+	views := make([]string, len(c.beaconNodes))
+	for i, w := range c.beaconNodes {
 		seen := c.voteOf(w, present)
 		switch {
 		case c.stanceOf(w, v, present) == inFavor:
@@ -406,7 +406,7 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 // enough nodes agree, and marks the nodes that dissent. The caller holds the lock.
 func (c *Confirmer) compare(slot uint64) {
 	var seen []Vote
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		if v := c.voteOf(w, slot); v != nil {
 			seen = append(seen, *v)
 		}
@@ -414,7 +414,7 @@ func (c *Confirmer) compare(slot uint64) {
 	for _, v := range seen {
 		c.confirmIfAgreed(v, seen)
 	}
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		if v := c.voteOf(w, slot); v != nil {
 			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, func(other Vote) bool { return c.disagree(*v, other) })
 		} else if w.syncing && slices.ContainsFunc(seen, func(other Vote) bool { return other.Slot >= w.answeredSlot }) {

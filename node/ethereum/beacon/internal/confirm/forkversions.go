@@ -20,8 +20,8 @@ var ErrSuperseded = errors.New("superseded fork version")
 const (
 	// headWait is how long a request waits for the heads of the beacon nodes.
 	headWait = 250 * time.Millisecond
-	// headReuse is how long the answers serve further requests.
-	headReuse = 20 * time.Millisecond
+	// headCacheTTL is how long the answers serve further requests.
+	headCacheTTL = 20 * time.Millisecond
 )
 
 // ForkVersions knows which fork versions the chain has left behind. Each node of the cluster has its own.
@@ -76,15 +76,15 @@ func NewForkVersions(cfg beaconapi.Config, genesis time.Time, slot time.Duration
 // Run follows the beacon nodes until the context ends.
 func (f *ForkVersions) Run(ctx context.Context) {
 	defer f.cfg.HTTP.CloseIdleConnections()
-	var following sync.WaitGroup
+	var watchers sync.WaitGroup
 	for _, source := range f.sources {
-		following.Go(func() { f.follow(ctx, source) })
+		watchers.Go(func() { f.watchNode(ctx, source) })
 	}
-	following.Wait()
+	watchers.Wait()
 }
 
-// follow reads a node's schedule and head once per epoch, and repeats in each slot what has failed.
-func (f *ForkVersions) follow(ctx context.Context, source *forkSource) {
+// watchNode reads a node's schedule and head once per epoch, and repeats in each slot what has failed.
+func (f *ForkVersions) watchNode(ctx context.Context, source *forkSource) {
 	var readAt time.Time
 	for {
 		switch due := time.Since(readAt) >= f.clock.Epoch(); {
@@ -133,7 +133,7 @@ func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64)
 		return nil
 	}
 	// Clients vote as soon as the block arrives, so a head that was read beforehand would be too old.
-	if _, behind := f.progress(next); len(behind) > 0 {
+	if _, behind := f.countNodesAtFork(next); len(behind) > 0 {
 		f.readHeads(ctx, next)
 	}
 	if !f.hasBlock(next) {
@@ -165,23 +165,23 @@ func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFor
 	return next, agreed
 }
 
-// progress counts the synced nodes that have a block of the fork, and returns the other synced ones.
-func (f *ForkVersions) progress(fork beaconapi.ScheduledFork) (crossed int, behind []*forkSource) {
+// countNodesAtFork counts the synced nodes that have a block of the fork, and returns the other synced ones.
+func (f *ForkVersions) countNodesAtFork(fork beaconapi.ScheduledFork) (atFork int, behind []*forkSource) {
 	for _, source := range f.sources {
 		switch head := source.head.Load(); {
 		case head == nil:
 		case *head/f.clock.PerEpoch >= fork.Epoch:
-			crossed++
+			atFork++
 		default:
 			behind = append(behind, source)
 		}
 	}
-	return crossed, behind
+	return atFork, behind
 }
 
 func (f *ForkVersions) hasBlock(fork beaconapi.ScheduledFork) bool {
-	crossed, behind := f.progress(fork)
-	return crossed > 0 && len(behind) == 0
+	atFork, behind := f.countNodesAtFork(fork)
+	return atFork > 0 && len(behind) == 0
 }
 
 // readHeads asks the nodes that lack a block of the fork. Requests that arrive meanwhile share the next reading.
@@ -193,14 +193,14 @@ func (f *ForkVersions) readHeads(ctx context.Context, fork beaconapi.ScheduledFo
 	case <-ctx.Done():
 		return
 	}
-	if arrived.Sub(f.askedAt) < headReuse {
+	if arrived.Sub(f.askedAt) < headCacheTTL {
 		return
 	}
 	f.askedAt = time.Now()
 	// A caller that disconnects must not make a beacon node count as silent.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), headWait)
 	defer cancel()
-	_, behind := f.progress(fork)
+	_, behind := f.countNodesAtFork(fork)
 	var reading sync.WaitGroup
 	for _, source := range behind {
 		reading.Go(func() { source.readHead(ctx) })

@@ -55,7 +55,7 @@ func (nodes beaconNodes) set(list ...forkNode) (requests int) {
 	return requests
 }
 
-func followForks(t *testing.T, list ...forkNode) (*ForkVersions, beaconNodes) {
+func watchForks(t *testing.T, list ...forkNode) (*ForkVersions, beaconNodes) {
 	t.Helper()
 	nodes, cfg := newNodes(t, len(list))
 	nodes.set(list...)
@@ -107,7 +107,7 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			timetest.Run(t, func(t *testing.T) {
-				f, nodes := followForks(t, tc.steps[0]...)
+				f, nodes := watchForks(t, tc.steps[0]...)
 				for _, step := range tc.steps {
 					nodes.set(step...)
 					require.NoError(t, sleep.For(t.Context(), 5*time.Minute))
@@ -126,7 +126,7 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		f, _ := followForks(t, afterFork, forkNode{hangs: true})
+		f, _ := watchForks(t, afterFork, forkNode{hangs: true})
 		require.NoError(t, f.Check(t.Context(), fuluVersion, 10))
 	})
 }
@@ -134,7 +134,7 @@ func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
 func TestFirstBlockOfAForkCountsAtOnce(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		f, nodes := followForks(t, beforeFork, beforeFork)
+		f, nodes := watchForks(t, beforeFork, beforeFork)
 		nodes.set(beforeFork, beforeFork)
 		require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
 		require.Zero(t, nodes.set(beforeFork, beforeFork), "a right client waits for no beacon node")
@@ -142,7 +142,7 @@ func TestFirstBlockOfAForkCountsAtOnce(t *testing.T) {
 			require.NoError(t, f.Check(t.Context(), fuluVersion, 10))
 		}
 		require.Equal(t, 2, nodes.set(afterFork, forkNode{hangs: true}), "requests share the answers")
-		require.NoError(t, sleep.For(t.Context(), headReuse))
+		require.NoError(t, sleep.For(t.Context(), headCacheTTL))
 		began := time.Now()
 		for range 100 {
 			require.ErrorIs(t, f.Check(t.Context(), fuluVersion, 10), ErrSuperseded)

@@ -62,9 +62,9 @@ func (d *Doubt) unlessOlder(now time.Time, memory time.Duration) Doubt {
 	return *d
 }
 
-// doubtMemory returns how long unconfirmed attestations stay in the report after the last of them was signed. That is two
+// doubtRetention returns how long unconfirmed attestations stay in the report after the last of them was signed. That is two
 // epochs, the longest time between two attestations of a key.
-func (c *Confirmer) doubtMemory() time.Duration { return c.clock.StartOf(2).Sub(c.clock.Genesis) }
+func (c *Confirmer) doubtRetention() time.Duration { return c.clock.StartOf(2).Sub(c.clock.Genesis) }
 
 // Report is the state of a node's [Confirmer]. Members of different versions exchange it.
 type Report struct {
@@ -84,34 +84,34 @@ func (c *Confirmer) Report(now time.Time) Report {
 	defer c.mu.Unlock()
 	r := Report{
 		Needed: c.Needed, Mode: c.Mode,
-		Unconfirmed: c.unconfirmed.unlessOlder(now, c.doubtMemory()), Disputed: c.disputed.unlessOlder(now, c.doubtMemory()),
+		Unconfirmed: c.unconfirmed.unlessOlder(now, c.doubtRetention()), Disputed: c.disputed.unlessOlder(now, c.doubtRetention()),
 	}
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		r.Views = append(r.Views, w.view())
 	}
 	return r
 }
 
-func (w *witness) view() View {
-	v := View{Host: w.name, State: ViewNotAsked}
+func (n *beaconNode) view() View {
+	v := View{Host: n.name, State: ViewNotAsked}
 	switch {
-	case w.silent:
+	case n.silent:
 		v.State = ViewSilent
-		v.Against = w.dissents
+		v.Against = n.dissents
 		v.Detail = "no answer in time"
-		if w.failure != nil {
-			v.Detail = w.failure.Error()
+		if n.failure != nil {
+			v.Detail = n.failure.Error()
 		}
-	case w.syncing:
+	case n.syncing:
 		v.State = ViewSyncing
-		v.Detail = w.failure.Error()
-	case w.vote != nil:
+		v.Detail = n.failure.Error()
+	case n.vote != nil:
 		v.State = ViewAgrees
-		if w.dissents {
+		if n.dissents {
 			v.State = ViewDiffers
 		}
-		v.Source = w.vote.Source.String()
-		v.Target = w.vote.Target.String()
+		v.Source = n.vote.Source.String()
+		v.Target = n.vote.Target.String()
 	}
 	return v
 }

@@ -26,10 +26,10 @@ func (w *Watcher) catchUp(ctx context.Context, c *beaconapi.Client, s keystate.S
 	for w.next+inclusionEpochs+1 < present {
 		h, exists, err := w.firstBlockOf(ctx, c, w.next+inclusionEpochs)
 		if err == nil && exists {
-			err = w.follow(ctx, c, h)
+			err = w.extendWindow(ctx, c, h)
 		}
 		switch {
-		case err != nil && w.tryAgain(ctx):
+		case err != nil && w.shouldRetry(ctx):
 			return err
 		case err != nil || !exists:
 			w.skipHalf(present, err)
@@ -74,7 +74,7 @@ func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keyst
 		return nil
 	}
 	r, err := w.recordOf(ctx, c, epoch)
-	if err != nil && w.tryAgain(ctx) {
+	if err != nil && w.shouldRetry(ctx) {
 		return fmt.Errorf("duties of epoch %d: %w", epoch, err)
 	}
 	if r != nil {
@@ -95,9 +95,9 @@ func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keyst
 	return nil
 }
 
-// tryAgain counts a failed attempt to read an epoch, and reports whether to retry that epoch. Only a success resets the count.
+// shouldRetry counts a failed attempt to read an epoch, and reports whether to retry that epoch. Only a success resets the count.
 // So after maxAttempts failures, each following epoch gets a single attempt until one succeeds.
-func (w *Watcher) tryAgain(ctx context.Context) bool {
+func (w *Watcher) shouldRetry(ctx context.Context) bool {
 	w.attempts++
 	return w.attempts < maxAttempts || ctx.Err() != nil
 }
@@ -115,7 +115,7 @@ func (w *Watcher) skipHalf(present uint64, reason error) {
 
 // epochRecord is what the chain has recorded about an epoch.
 type epochRecord struct {
-	*votes
+	*epochVotes
 
 	blocks, dropped []*beaconapi.Block
 	// missedBlocks has the proposer duty of each slot that has no block.
@@ -131,7 +131,7 @@ func (w *Watcher) recordOf(ctx context.Context, c *beaconapi.Client, epoch uint6
 	if err != nil {
 		return nil, err
 	}
-	r := &epochRecord{votes: v, blocks: w.chain.blocksOf(epoch), dropped: w.chain.facts(epoch).droppedBlocks}
+	r := &epochRecord{epochVotes: v, blocks: w.chain.blocksOf(epoch), dropped: w.chain.facts(epoch).droppedBlocks}
 	var syncErr error
 	r.syncSeats, syncErr = w.chain.syncCommitteeOf(ctx, c, epoch)
 	empty := make(map[uint64]bool)

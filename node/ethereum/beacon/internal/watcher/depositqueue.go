@@ -37,9 +37,9 @@ type QueuePlace struct {
 	Expected time.Time
 }
 
-// queuePlaces is the result of one reading of the queue.
-type queuePlaces struct {
-	of     map[validator.PublicKey]QueuePlace
+// queuePositions is the result of one reading of the queue.
+type queuePositions struct {
+	byKey  map[validator.PublicKey]QueuePlace
 	length int
 	// nextEpoch is when the queue is read again.
 	nextEpoch uint64
@@ -47,42 +47,42 @@ type queuePlaces struct {
 
 // Queued returns the place of a key in the queue of deposits. Only the leader knows it.
 func (w *Watcher) Queued(pubkey []byte) (place QueuePlace, queued bool) {
-	places := w.places.Load()
+	places := w.queuePositions.Load()
 	if places == nil {
 		return place, false
 	}
-	place, queued = places.of[validator.PublicKey(pubkey)]
+	place, queued = places.byKey[validator.PublicKey(pubkey)]
 	place.Length = places.length
 	return place, queued
 }
 
 // readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its validator.
-func (w *Watcher) readQueue(ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePace, q *Queue) error {
+func (w *Watcher) readQueue(ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePredictor, q *Queue) error {
 	awaited := make(map[validator.PublicKey]string)
 	for k := range view.Keys(nil) {
 		if keystate.MayChange(k) && !hasValidator(k) && k.GetRetiredReason() == "" {
 			awaited[validator.PublicKey(k.GetPubkey())] = view.PoolOf(k)
 		}
 	}
-	places := w.places.Load()
+	places := w.queuePositions.Load()
 	if len(awaited) == 0 {
-		places = &queuePlaces{}
+		places = &queuePositions{}
 	} else if places == nil || places.nextEpoch <= pace.present {
 		var err error
-		places, err = readQueuePlaces(ctx, c, awaited, pace)
+		places, err = readQueuePositions(ctx, c, awaited, pace)
 		if err != nil {
 			return err
 		}
 	}
-	w.places.Store(places)
+	w.queuePositions.Store(places)
 	*q = places.sum(awaited)
 	return nil
 }
 
 // sum counts the keys that still wait. The argument has the pool of each such key.
-func (p *queuePlaces) sum(awaited map[validator.PublicKey]string) Queue {
+func (p *queuePositions) sum(awaited map[validator.PublicKey]string) Queue {
 	pools := make(map[string]PoolQueue)
-	for key, place := range p.of {
+	for key, place := range p.byKey {
 		name, waits := awaited[key]
 		pool, listed := pools[name]
 		full := !listed && len(pools) == maxPods
@@ -101,15 +101,15 @@ func (p *queuePlaces) sum(awaited map[validator.PublicKey]string) Queue {
 	return Queue{p.length, pools}
 }
 
-func readQueuePlaces(
-	ctx context.Context, c *beaconapi.Client, awaited map[validator.PublicKey]string, pace *queuePace,
-) (*queuePlaces, error) {
+func readQueuePositions(
+	ctx context.Context, c *beaconapi.Client, awaited map[validator.PublicKey]string, pace *queuePredictor,
+) (*queuePositions, error) {
 	type entry struct {
 		beaconapi.DepositEntry
 
 		Slot beaconapi.Number `json:"slot"`
 	}
-	places := &queuePlaces{of: make(map[validator.PublicKey]QueuePlace)}
+	places := &queuePositions{byKey: make(map[validator.PublicKey]QueuePlace)}
 	_, err := beaconapi.ReadList(ctx, c, "/eth/v1/beacon/states/head/pending_deposits", func(e entry) error {
 		deposit, err := e.Data()
 		if err != nil {
@@ -118,22 +118,22 @@ func readQueuePlaces(
 		places.length++
 		expected := pace.add(deposit.AmountGwei, uint64(e.Slot))
 		_, ours := awaited[deposit.PublicKey]
-		_, repeated := places.of[deposit.PublicKey]
+		_, repeated := places.byKey[deposit.PublicKey]
 		if ours && !repeated {
-			places.of[deposit.PublicKey] = QueuePlace{Place: places.length, Expected: expected}
+			places.byKey[deposit.PublicKey] = QueuePlace{Place: places.length, Expected: expected}
 		}
 		return nil
 	})
 	if errors.Is(err, errors.ErrUnsupported) { // A chain before Electra has no such queue.
-		return &queuePlaces{}, nil
+		return &queuePositions{}, nil
 	}
 	places.nextEpoch = pace.present + 1 + uint64(max(0, places.length/depositsPerEpoch))
 	return places, err
 }
 
-// queuePace predicts process_pending_deposits of the consensus specifications. It assumes the highest churn that the chain
+// queuePredictor predicts process_pending_deposits of the consensus specifications. It assumes the highest churn that the chain
 // allows, because the Beacon API does not report the total stake.
-type queuePace struct {
+type queuePredictor struct {
 	clock   beaconapi.Clock
 	present uint64
 	// An epoch takes at most maxCount deposits, and adds churn gwei to the budget.
@@ -142,8 +142,8 @@ type queuePace struct {
 	epoch, count, budget uint64
 }
 
-func newQueuePace(rules *beaconapi.Schedule, clock beaconapi.Clock, present uint64) *queuePace {
-	p := &queuePace{
+func newQueuePredictor(rules *beaconapi.Schedule, clock beaconapi.Clock, present uint64) *queuePredictor {
+	p := &queuePredictor{
 		clock: clock, present: present, maxCount: rules.Value("MAX_PENDING_DEPOSITS_PER_EPOCH", present),
 		churn: rules.Value("MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT", present),
 	}
@@ -155,14 +155,14 @@ func newQueuePace(rules *beaconapi.Schedule, clock beaconapi.Clock, present uint
 	return p
 }
 
-func (p *queuePace) begin(epoch uint64) {
+func (p *queuePredictor) begin(epoch uint64) {
 	p.epoch = epoch
 	p.count = 0
 	p.budget = p.churn
 }
 
 // add returns when the next deposit of the queue is processed. The deposit was made in the given slot.
-func (p *queuePace) add(gwei, slot uint64) time.Time {
+func (p *queuePredictor) add(gwei, slot uint64) time.Time {
 	if p.churn == 0 || p.maxCount == 0 {
 		return time.Time{}
 	}

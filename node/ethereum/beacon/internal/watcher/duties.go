@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// fewDuties is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
-const fewDuties = 3
+// missedDutyThreshold is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
+const missedDutyThreshold = 3
 
 // startEpochs is the number of missed epochs that no start of a client explains, even with a doppelganger check.
 const startEpochs = 4
@@ -40,14 +40,14 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 // performed or missed, and publishes the counts.
 func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.Session, r *epochRecord) error {
 	view := s.View()
-	keys := inUse(view)
-	elsewhere, err := w.pauseElsewhere(ctx, s, keys, r)
+	keys := keysByValidatorIndex(view)
+	elsewhere, err := w.pauseKeysActiveElsewhere(ctx, s, keys, r)
 	if err != nil {
 		return err
 	}
-	t := w.newTally(view, r)
+	t := w.newEpochTally(view, r)
 	t.voteless = r.votelessSlots(keys)
-	t.isClear = r.clearSlots(keys)
+	t.isConclusive = r.conclusiveSlots(keys)
 	for _, k := range keys {
 		t.addAttestation(k)
 	}
@@ -62,10 +62,10 @@ func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.
 	return nil
 }
 
-// tally counts the performed and missed duties of one epoch, by key and by pod.
-type tally struct {
+// epochTally counts the performed and missed duties of one epoch, by key and by pod.
+type epochTally struct {
 	*epochRecord
-	circumstances
+	dutyContext
 	proposalTally
 
 	w *Watcher
@@ -73,9 +73,9 @@ type tally struct {
 	// map keys has the new counts, which include this epoch.
 	before, keys map[uint64]KeyDuties
 	pods         map[Holder]*podTally
-	// isClear has the slots whose votes are evaluated.
-	isClear map[uint64]bool
-	shared  results.Epoch
+	// isConclusive has the slots whose votes are evaluated.
+	isConclusive map[uint64]bool
+	shared       results.Epoch
 }
 
 type podTally struct {
@@ -90,11 +90,11 @@ type podTally struct {
 	overdue bool
 }
 
-func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
+func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord) *epochTally {
 	w.past.read(view)
 	w.past.forgetBefore(w.clock.StartOf(r.epoch).Add(-SettlingEpochs * w.clock.Epoch()))
-	t := &tally{
-		epochRecord: r, circumstances: circumstances{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
+	t := &epochTally{
+		epochRecord: r, dutyContext: dutyContext{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
 		w: w, pods: make(map[Holder]*podTally), shared: results.Epoch{Number: r.epoch, Votes: make(map[uint32][]results.KeyVote)},
 	}
 	if s := w.Summary(); s != nil {
@@ -109,7 +109,7 @@ func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
 
 // heldSince returns when the key was assigned to its pod. The result settled is true if that was before the epoch began, or if
 // no pod holds the key.
-func (t *tally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
+func (t *epochTally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_HELD {
 		return 0, true
 	}
@@ -117,7 +117,7 @@ func (t *tally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	return wallMs, wallMs <= t.clock.StartOf(t.epoch).UnixMilli()
 }
 
-func (t *tally) podOf(k *fsmpb.Key, slot uint64) *podTally {
+func (t *epochTally) podOf(k *fsmpb.Key, slot uint64) *podTally {
 	h := HolderOf(t.view, k)
 	h.Pool = t.past.poolAt(t.view, k, t.clock.TimeOf(slot))
 	if _, settled := t.heldSince(k); !settled {
@@ -130,7 +130,7 @@ func (t *tally) podOf(k *fsmpb.Key, slot uint64) *podTally {
 }
 
 // count adds the counts of a slot to the totals of the key and of its pod. It returns the pod's tally.
-func (t *tally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
+func (t *epochTally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
 	if !known {
@@ -138,17 +138,17 @@ func (t *tally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 		d.since, _ = t.heldSince(k)
 	}
 	d.Counts = d.Plus(counts)
-	d.recent = d.recent.with(t.epoch, counts)
+	d.recent = d.recent.withEpoch(t.epoch, counts)
 	t.keys[index] = d
 	pod := t.podOf(k, slot)
 	pod.Counts = pod.Plus(counts)
 	return pod
 }
 
-func (t *tally) addAttestation(k *fsmpb.Key) {
+func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	index := k.GetValidatorIndex()
 	slot, due := t.committees.SlotOf(index)
-	if !due || t.wasOutside(k, slot) {
+	if !due || t.wasInImportQuarantine(k, slot) {
 		return
 	}
 	if t.included.Has(index) {
@@ -166,11 +166,11 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	d.MissedInRow = 1
 	if before.Epoch+1 == t.epoch && before.since == d.since {
 		d.MissedInRow += before.MissedInRow
-		d.neglected = before.neglected
+		d.unexcusedMisses = before.unexcusedMisses
 	}
-	d.neglected++
+	d.unexcusedMisses++
 	if isExcused(d.Why) || d.Why == WhyUnassigned {
-		d.neglected = 0
+		d.unexcusedMisses = 0
 	}
 	t.keys[index] = d
 	pod.reasons[d.Why]++
@@ -187,12 +187,12 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	if d.MissedInRow > 1 && !isExcused(before.Why) && k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		pod.Failing++
 	}
-	pod.overdue = pod.overdue || d.neglected >= startEpochs
+	pod.overdue = pod.overdue || d.unexcusedMisses >= startEpochs
 }
 
 // addSyncMessages counts the sync committee messages of the given keys. For every block, each committee seat of a key counts
 // as one message, either included or missed. A block contains the messages that were signed in the previous slot.
-func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
+func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 	// unexcused counts only the slots for which the key has no excuse.
 	unexcused := make(map[*fsmpb.Key]Counts)
 	hasOthers := slices.ContainsFunc(t.syncSeats, func(index beaconapi.Number) bool { return keys[uint64(index)] == nil })
@@ -203,7 +203,7 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 		lacksAll := hasOthers && b.SyncBits.Count() == 0
 		for seat := range uint64(len(t.syncSeats)) {
 			k := keys[uint64(t.syncSeats[seat])]
-			if k == nil || t.wasOutside(k, b.Slot-1) {
+			if k == nil || t.wasInImportQuarantine(k, b.Slot-1) {
 				continue
 			}
 			counts := Counts{SyncMessages: 1}
@@ -220,7 +220,7 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 }
 
 // evaluateSync marks the keys that missed most of the sync committee messages for which they had no excuse.
-func (t *tally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
+func (t *epochTally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 	for k, n := range unexcused {
 		if n.SyncMessages > 0 {
 			t.shared.Synced = append(t.shared.Synced, validator.PublicKey(k.GetPubkey()))
@@ -231,7 +231,7 @@ func (t *tally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 		// A free key of an active validator is reported for its attestations, but that of an exited one has none.
 		abandoned := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && fsm.HasExited(k)
 		reported := served || abandoned
-		if reported && n.MissedSyncMessages > max(fewDuties, n.SyncMessages) {
+		if reported && n.MissedSyncMessages > max(missedDutyThreshold, n.SyncMessages) {
 			pod := t.podOf(k, t.committees.FirstSlot)
 			pod.FailingSync++
 			pod.FailingSyncKey = max(pod.FailingSyncKey, validator.PublicKey(k.GetPubkey()).String())
@@ -240,7 +240,7 @@ func (t *tally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 }
 
 // groups returns the figures of the pools and of the pods, each with the worst first.
-func (t *tally) groups() (pools, pods []Group) {
+func (t *epochTally) groups() (pools, pods []Group) {
 	byPool := make(map[string]*podTally)
 	for _, p := range t.pods {
 		for _, why := range slices.Sorted(maps.Keys(p.reasons)) {
@@ -248,7 +248,7 @@ func (t *tally) groups() (pools, pods []Group) {
 				p.Why = why
 			}
 		}
-		if p.Pod != "" && p.Attested == 0 && (p.unexcused > fewDuties || p.Why == WhyNotSigned) {
+		if p.Pod != "" && p.Attested == 0 && (p.unexcused > missedDutyThreshold || p.Why == WhyNotSigned) {
 			p.Failing = p.unexcused
 		}
 		pods = append(pods, p.Group)
@@ -265,7 +265,7 @@ func (t *tally) groups() (pools, pods []Group) {
 	}
 	for _, pool := range byPool {
 		stillStopped := pool.unexcused > 0 && t.w.hasStopped(pool.Pool)
-		pool.Stopped = pool.Attested == 0 && (pool.stopped > fewDuties || pool.overdue || stillStopped)
+		pool.Stopped = pool.Attested == 0 && (pool.stopped > missedDutyThreshold || pool.overdue || stillStopped)
 		pools = append(pools, pool.Group)
 	}
 	slices.SortFunc(pods, worstFirst)
@@ -289,18 +289,18 @@ func worstFirst(a, b Group) int {
 	)
 }
 
-func (t *tally) publish(elsewhere map[string]int) {
+func (t *epochTally) publish(elsewhere map[string]int) {
 	w := t.w
 	keys := t.keys // Storing &t.keys instead would keep the whole tally from being garbage collected.
 	w.keys.Store(&keys)
 	pools, pods := t.groups()
-	fresh := t.epoch > w.counted
+	fresh := t.epoch > w.countedEpoch
 	w.metrics.count(t.epoch, pods, fresh)
 	// Keep the summary if an earlier leader has counted this epoch. That leader had more data, such as the preceding epoch.
 	if !fresh {
 		return
 	}
-	w.counted = t.epoch
+	w.countedEpoch = t.epoch
 	w.update(func(s *Summary) {
 		s.Epoch = t.epoch
 		s.Began = w.clock.StartOf(t.epoch).UTC()

@@ -30,17 +30,17 @@ func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 	return &fsmpb.ObserveActivity_Finding{Pubkey: k.GetPubkey(), ProvenWallMs: k.GetProvenWallMs(), BlockSlot: blockSlot}
 }
 
-// firstEpoch returns the first epoch in which a key's activity can count as signing outside the cluster. That is the first whole
+// firstEpochOfOutsideActivity returns the first epoch in which a key's activity can count as signing outside the cluster. That is the first whole
 // epoch after the key's last proof of termination or operator confirmation, and after the last restore.
-func (w *Watcher) firstEpoch(view *fsm.View, k *fsmpb.Key) uint64 {
+func (w *Watcher) firstEpochOfOutsideActivity(view *fsm.View, k *fsmpb.Key) uint64 {
 	restore := view.Meta().GetRestore()
 	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
 	return (w.clock.SlotAt(since)+clockMargin)/w.clock.PerEpoch + 1
 }
 
-// pauseElsewhere pauses the keys that signed outside the cluster in an epoch. It skips pools with more than maxPausedAtOnce such
+// pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch. It skips pools with more than maxPausedAtOnce such
 // keys, and returns the number of such keys for each skipped pool.
-func (w *Watcher) pauseElsewhere(
+func (w *Watcher) pauseKeysActiveElsewhere(
 	ctx context.Context, s keystate.Session, keys map[uint64]*fsmpb.Key, r *epochRecord,
 ) (map[string]int, error) {
 	view := s.View()
@@ -64,7 +64,7 @@ func (w *Watcher) pauseElsewhere(
 		w.log.Error("many keys seem to run elsewhere: none paused", "pool", pool, "keys", len(found), "epoch", r.epoch)
 		tooMany[pool] = len(found)
 	}
-	return tooMany, w.report(ctx, s, r.epoch, active, nil)
+	return tooMany, w.reportActivity(ctx, s, r.epoch, active, nil)
 }
 
 // signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a finding if the chain has an
@@ -78,16 +78,16 @@ func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, vo
 	case voted && view.SignedElsewhere(k, epoch, 0):
 		f = findingOf(k, 0)
 	}
-	if f == nil || view.RestoreOpen() || epoch < w.firstEpoch(view, k) ||
+	if f == nil || view.RestoreOpen() || epoch < w.firstEpochOfOutsideActivity(view, k) ||
 		view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		return nil
 	}
 	return f
 }
 
-// report records in the replicated state which keys were active outside the cluster in an epoch, and which were quiet. It
+// reportActivity records in the replicated state which keys were active outside the cluster in an epoch, and which were quiet. It
 // records nothing if the cluster's feature level is too low.
-func (w *Watcher) report(ctx context.Context, s keystate.Session, epoch uint64, active, quiet findings) error {
+func (w *Watcher) reportActivity(ctx context.Context, s keystate.Session, epoch uint64, active, quiet findings) error {
 	var commands []*fsmpb.ObserveActivity
 	for part := range slices.Chunk(active, findingsAtOnce) {
 		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Active: part})

@@ -42,7 +42,7 @@ func TestRecordedGloasBlocks(t *testing.T) {
 	paid, err := c.FeeRecipientOf(t.Context(), at(115))
 	require.NoError(t, err)
 	require.Equal(t, "0xa068e784efb47d4f629775bce6489f6f9d49e9e9", strings.ToLower(paid.String()))
-	chain := window{blocks: []*beaconapi.Block{at(139), at(140)}}
+	chain := chainWindow{blocks: []*beaconapi.Block{at(139), at(140)}}
 	require.True(t, chain.lostPayload(at(139)))
 	require.False(t, chain.lostPayload(at(140)), "no later block has decided")
 }
@@ -61,7 +61,7 @@ func TestRecordedConfigurationAppliesByFork(t *testing.T) {
 	require.Equal(t, Outlook{Fork: Fork{"Fulu", 1, clock.StartOf(1)}, Scheduled: []Fork{{"Gloas", 10, clock.StartOf(10)}}}, o)
 
 	// From Gloas on, this chain takes 128 ETH or 16 deposits per epoch.
-	pace := newQueuePace(rules, clock, 20)
+	pace := newQueuePredictor(rules, clock, 20)
 	for i, step := range []struct{ count, eth, slot, epoch uint64 }{
 		{4, 32, 1, 21}, {1, 32, 1, 22}, {15, 1, 1, 22}, {1, 1, 1, 23}, {1, 2048, 1, 39}, {1, 1, 50*8 + 1, 53},
 	} {

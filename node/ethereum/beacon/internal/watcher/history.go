@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// history says what held at an earlier time, because a duty is evaluated minutes or hours after its slot. It is built from the audit
+// auditHistory says what held at an earlier time, because a duty is evaluated minutes or hours after its slot. It is built from the audit
 // records, so it also knows what happened under earlier leaders.
-type history struct {
+type auditHistory struct {
 	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.
 	restore, next uint64
 	// completeFrom is the time before which records are missing. It is zero if none are.
@@ -43,9 +43,9 @@ type move struct {
 }
 
 // read adds the new audit records.
-func (h *history) read(view *fsm.View) {
+func (h *auditHistory) read(view *fsm.View) {
 	if restore := view.Meta().GetRestore(); h.began == nil || h.restore != restore.GetNumber() {
-		*h = history{
+		*h = auditHistory{
 			restore: restore.GetNumber(), began: make(map[string]time.Time), ended: make(map[string][]Span),
 			recipients: make(map[string][]recipient), freed: make(map[string]time.Time), moves: make(map[string][]move),
 		}
@@ -70,7 +70,7 @@ func (h *history) read(view *fsm.View) {
 	}
 }
 
-func (h *history) add(a *fsmpb.Audit, at time.Time) {
+func (h *auditHistory) add(a *fsmpb.Audit, at time.Time) {
 	object := a.GetObject()
 	switch auditaction.Named(a.GetAction()) {
 	case auditaction.SigningPause:
@@ -85,28 +85,28 @@ func (h *history) add(a *fsmpb.Audit, at time.Time) {
 		pool, _ := audit.ParsePool(a.GetDetail())
 		h.setRecipient(object, recipient{at, hex.EncodeToString(pool.FeeRecipient)})
 	case auditaction.KeyFree:
-		h.freed[keyNamed(object)] = at
+		h.freed[pubkeyOfRecord(object)] = at
 	case auditaction.KeyMove:
 		moved, _ := audit.ParseMove(a.GetDetail())
-		key := keyNamed(object)
+		key := pubkeyOfRecord(object)
 		h.moves[key] = append(h.moves[key], move{at, moved.From})
 	}
 }
 
-// keyNamed returns the bytes of the public key that is the object of an audit record.
-func keyNamed(object string) string {
+// pubkeyOfRecord returns the bytes of the public key that is the object of an audit record.
+func pubkeyOfRecord(object string) string {
 	key, _ := hex.DecodeString(strings.TrimPrefix(object, "0x"))
 	return string(key)
 }
 
-func (h *history) setRecipient(pool string, r recipient) {
+func (h *auditHistory) setRecipient(pool string, r recipient) {
 	if list := h.recipients[pool]; len(list) == 0 || list[len(list)-1].address != r.address {
 		h.recipients[pool] = append(list, r)
 	}
 }
 
 // forgetBefore removes what says nothing about the given time or a later one.
-func (h *history) forgetBefore(t time.Time) {
+func (h *auditHistory) forgetBefore(t time.Time) {
 	for target, spans := range h.ended {
 		h.ended[target] = slices.DeleteFunc(spans, func(s Span) bool { return s.To.Before(t) })
 	}
@@ -121,7 +121,7 @@ func (h *history) forgetBefore(t time.Time) {
 	}
 }
 
-func (h *history) wasPaused(view *fsm.View, k *fsmpb.Key, during Span) bool {
+func (h *auditHistory) wasPaused(view *fsm.View, k *fsmpb.Key, during Span) bool {
 	return slices.ContainsFunc(view.TargetsOf(k.GetHolder(), k), func(t *fsmpb.PauseTarget) bool {
 		if p := view.Pause(t); p != nil && p.GetWallMs() < during.To.UnixMilli() {
 			return true
@@ -131,7 +131,7 @@ func (h *history) wasPaused(view *fsm.View, k *fsmpb.Key, during Span) bool {
 }
 
 // poolAt returns the pool that a key was in at a time.
-func (h *history) poolAt(view *fsm.View, k *fsmpb.Key, t time.Time) string {
+func (h *auditHistory) poolAt(view *fsm.View, k *fsmpb.Key, t time.Time) string {
 	for _, m := range h.moves[string(k.GetPubkey())] {
 		if m.at.After(t) {
 			return m.fromPool
@@ -141,7 +141,7 @@ func (h *history) poolAt(view *fsm.View, k *fsmpb.Key, t time.Time) string {
 }
 
 // recipientAt returns the address to which a key owed its fees at a time, or nil if its validator client could choose.
-func (h *history) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (owed *beaconapi.Address, known bool) {
+func (h *auditHistory) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (owed *beaconapi.Address, known bool) {
 	list := h.recipients[h.poolAt(view, k, t)]
 	for _, r := range slices.Backward(list) {
 		if r.since.After(t) {
@@ -158,7 +158,7 @@ func (h *history) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (owed *
 }
 
 // RecipientChanges follows the fee recipients of the pools. The zero value is ready, and is not safe for concurrent use.
-type RecipientChanges struct{ past history }
+type RecipientChanges struct{ past auditHistory }
 
 // Latest returns when each pool last changed its fee recipient, as far as the audit records show it.
 func (r *RecipientChanges) Latest(view *fsm.View, now time.Time) map[string]time.Time {

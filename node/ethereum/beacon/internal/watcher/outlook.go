@@ -75,13 +75,13 @@ func (f Finality) IsStalled() bool {
 	return f.Present > f.Finalized+1+minEpochsToInactivityPenalty
 }
 
-// followOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of blocks, because a long queue of
+// watchOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of blocks, because a long queue of
 // deposits takes seconds to read, and must not delay the reaction to a slashing.
-func (w *Watcher) followOutlook(ctx context.Context, s keystate.Session) {
+func (w *Watcher) watchOutlook(ctx context.Context, s keystate.Session) {
 	for {
 		now := time.Now()
 		next := w.clock.StartOf(w.clock.EpochAt(now) + 1).Add(outlookSlot * w.clock.Slot)
-		if !w.survey(ctx, s.View(), now) {
+		if !w.readOutlook(ctx, s.View(), now) {
 			next = time.Now().Add(w.clock.Slot)
 		}
 		// The limit matters only before genesis, when the next epoch is far away.
@@ -91,13 +91,13 @@ func (w *Watcher) followOutlook(ctx context.Context, s keystate.Session) {
 	}
 }
 
-// survey reads and publishes the outlook. It returns false if no beacon node was usable.
-func (w *Watcher) survey(ctx context.Context, view *fsm.View, now time.Time) (reached bool) {
+// readOutlook reads and publishes the outlook. It returns false if no beacon node was usable.
+func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time) (reached bool) {
 	var o Outlook
 	if last := w.Summary(); last != nil {
 		o = last.Outlook
 	}
-	defer w.surveyed.Store(true)
+	defer w.outlookTried.Store(true)
 	present := w.clock.EpochAt(now)
 	fresh := make(map[*beaconapi.Client]NodeSchedule)
 	err := w.outlookNodes.Try(ctx, func(c *beaconapi.Client) error {
@@ -121,7 +121,7 @@ func (w *Watcher) survey(ctx context.Context, view *fsm.View, now time.Time) (re
 				At: now.UTC(), Present: present, Finalized: uint64(finalized), Justified: uint64(justified), Head: head / w.clock.PerEpoch,
 			}
 		}
-		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePace(rules, w.clock, present), &o.Queue))
+		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(rules, w.clock, present), &o.Queue))
 	})
 	if reached {
 		o.Nodes = w.readSchedules(ctx, o.Nodes, fresh)

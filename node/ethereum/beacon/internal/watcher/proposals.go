@@ -31,15 +31,15 @@ type proposalTally struct {
 	succeeded, missed, withoutPayload, mispaid []Proposal
 }
 
-func (t *tally) addProposals(ctx context.Context, c *beaconapi.Client, keys map[uint64]*fsmpb.Key) {
+func (t *epochTally) addProposals(ctx context.Context, c *beaconapi.Client, keys map[uint64]*fsmpb.Key) {
 	for _, b := range t.blocks {
-		if k := keys[b.Proposer]; k != nil && !t.wasOutside(k, b.Slot) {
+		if k := keys[b.Proposer]; k != nil && !t.wasInImportQuarantine(k, b.Slot) {
 			t.addBlock(ctx, c, k, b)
 		}
 	}
 	for _, d := range t.missedBlocks {
 		slot := uint64(d.Slot)
-		if k := keys[uint64(d.Index)]; k != nil && !t.wasOutside(k, slot) {
+		if k := keys[uint64(d.Index)]; k != nil && !t.wasInImportQuarantine(k, slot) {
 			pod := t.count(k, slot, Counts{MissedProposals: 1})
 			missed := t.w.proposal(k, pod.Holder, slot)
 			missed.Why = t.whyNoBlock(k, slot)
@@ -48,7 +48,7 @@ func (t *tally) addProposals(ctx context.Context, c *beaconapi.Client, keys map[
 	}
 }
 
-func (t *tally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key, b *beaconapi.Block) {
+func (t *epochTally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key, b *beaconapi.Block) {
 	pod := t.count(k, b.Slot, Counts{Proposed: 1})
 	p := t.w.proposal(k, pod.Holder, b.Slot)
 	if t.w.chain.lostPayload(b) {
@@ -60,7 +60,7 @@ func (t *tally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key,
 		return
 	}
 	t.succeeded = append(t.succeeded, p)
-	owed := t.debtOf(k, b.Slot)
+	owed := t.owedFeesOf(k, b.Slot)
 	v := t.w.paymentOf(ctx, c, b, owed)
 	if v.result == paidAsOwed && t.w.chain.mayBeUnpaid(b, t.committees) {
 		v.result = paymentUnknown

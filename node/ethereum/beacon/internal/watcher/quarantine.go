@@ -13,22 +13,22 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// proofOf identifies one confirmation that a key's last holder has stopped, by the key and the time of the confirmation.
-type proofOf struct {
+// proofID identifies one confirmation that a key's last holder has stopped, by the key and the time of the confirmation.
+type proofID struct {
 	pubkey validator.PublicKey
 	wallMs int64
 }
 
 // checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive epochs. Any sign of activity
-// counts against a key. Inactivity counts only in an epoch that passes [votes.checkConclusive].
+// counts against a key. Inactivity counts only in an epoch that passes [epochVotes.checkConclusive].
 func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
 	view := s.View()
-	if w.checked >= present || present < inclusionEpochs {
+	if w.checkedEpoch >= present || present < inclusionEpochs {
 		return nil
 	}
 	var keys []*fsmpb.Key
 	for k := range view.QuarantinedWithoutPod() {
-		if fsm.WaitsForChain(k) && !fsm.IsContradicted(k) && !view.RestoreOpen() && w.firstEpoch(view, k) < present {
+		if fsm.WaitsForChain(k) && !fsm.IsContradicted(k) && !view.RestoreOpen() && w.firstEpochOfOutsideActivity(view, k) < present {
 			keys = append(keys, k)
 		}
 	}
@@ -37,7 +37,7 @@ func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s k
 			return fmt.Errorf("activity of keys in quarantine: %w", err)
 		}
 	}
-	w.checked = present
+	w.checkedEpoch = present
 	return nil
 }
 
@@ -52,13 +52,13 @@ func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate
 		var found findings
 		keys = slices.DeleteFunc(keys, func(k *fsmpb.Key) bool {
 			index, exists := indexes[k]
-			signed := exists && active.Has(index) && w.firstEpoch(view, k) <= epoch
+			signed := exists && active.Has(index) && w.firstEpochOfOutsideActivity(view, k) <= epoch
 			if signed {
 				found = append(found, findingOf(k, 0))
 			}
 			return signed
 		})
-		return w.report(ctx, s, epoch, found, nil)
+		return w.reportActivity(ctx, s, epoch, found, nil)
 	}
 	settled, err := w.chain.votesOf(ctx, c, present-inclusionEpochs)
 	if err != nil {
@@ -81,32 +81,32 @@ func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate
 	if err := removeActive(recent.epoch, live); err != nil {
 		return err
 	}
-	keys = slices.DeleteFunc(keys, func(k *fsmpb.Key) bool { return w.firstEpoch(view, k) > settled.epoch })
+	keys = slices.DeleteFunc(keys, func(k *fsmpb.Key) bool { return w.firstEpochOfOutsideActivity(view, k) > settled.epoch })
 	if len(keys) == 0 {
 		return nil
 	}
 	if err := settled.checkConclusive(w.adviceOnFewVotes()); err != nil {
 		return err
 	}
-	return w.noteQuiet(ctx, s, keys, settled.epoch)
+	return w.recordInactive(ctx, s, keys, settled.epoch)
 }
 
-// noteQuiet records that the keys were inactive in an epoch. It ends the quarantine of the keys that were also inactive in the
+// recordInactive records that the keys were inactive in an epoch. It ends the quarantine of the keys that were also inactive in the
 // previous epoch.
-func (w *Watcher) noteQuiet(ctx context.Context, s keystate.Session, keys []*fsmpb.Key, epoch uint64) error {
-	quiet := make(map[proofOf]uint64, len(keys))
+func (w *Watcher) recordInactive(ctx context.Context, s keystate.Session, keys []*fsmpb.Key, epoch uint64) error {
+	quiet := make(map[proofID]uint64, len(keys))
 	var cleared findings
 	for _, k := range keys {
-		proof := proofOf{validator.PublicKey(k.GetPubkey()), k.GetProvenWallMs()}
+		proof := proofID{validator.PublicKey(k.GetPubkey()), k.GetProvenWallMs()}
 		quiet[proof] = epoch
-		if last, known := w.quiet[proof]; known && last+1 == epoch {
+		if last, known := w.lastInactiveEpoch[proof]; known && last+1 == epoch {
 			cleared = append(cleared, findingOf(k, 0))
 		}
 	}
-	if err := w.report(ctx, s, epoch, nil, cleared); err != nil {
+	if err := w.reportActivity(ctx, s, epoch, nil, cleared); err != nil {
 		return err
 	}
-	w.quiet = quiet
+	w.lastInactiveEpoch = quiet
 	return nil
 }
 

@@ -54,7 +54,7 @@ func TestAnySignOfActivityKeepsAKeyInQuarantine(t *testing.T) {
 		"a dropped vote": func(w *watched) {
 			w.onChain = func(epoch, _ uint64) bool { return epoch == 12 }
 			w.until(12)
-			w.watcher.checked = 13 // The first check of epoch 12 comes after the reorg.
+			w.watcher.checkedEpoch = 13 // The first check of epoch 12 comes after the reorg.
 			w.until(13)
 			w.onChain = never
 			w.reorg(12*watchedSlots + 1)

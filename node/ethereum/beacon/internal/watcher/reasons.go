@@ -40,12 +40,12 @@ const SettlingEpochs = 2
 // writes an entry every 5 seconds, and a signing request survives a leader change.
 const minOutage = 8 * time.Second
 
-// circumstances has the data that explains a missed duty: the pauses, outages and restore at the time of the duty's slot. That
+// dutyContext has the data that explains a missed duty: the pauses, outages and restore at the time of the duty's slot. That
 // slot can be hours ago.
-type circumstances struct {
+type dutyContext struct {
 	view    *fsm.View
 	clock   beaconapi.Clock
-	past    *history
+	past    *auditHistory
 	outages []Span
 	// voteless is the set of slots of which the chain has no vote, although other validators than ours had to vote.
 	voteless map[uint64]bool
@@ -54,7 +54,7 @@ type circumstances struct {
 }
 
 // excuse returns what kept the key from its duty in a slot through no fault of its pod, or "".
-func (c *circumstances) excuse(k *fsmpb.Key, slot uint64) string {
+func (c *dutyContext) excuse(k *fsmpb.Key, slot uint64) string {
 	during := Span{c.clock.TimeOf(slot), c.clock.TimeOf(slot + 1)}
 	withSigner := c.view.IsWithSigner(k)
 	switch {
@@ -73,31 +73,31 @@ func (c *circumstances) excuse(k *fsmpb.Key, slot uint64) string {
 }
 
 // hasKeystore reports whether the key's pod signs without the cluster.
-func (c *circumstances) hasKeystore(k *fsmpb.Key) bool {
+func (c *dutyContext) hasKeystore(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && !c.view.IsWithSigner(k)
 }
 
-func (c *circumstances) settling() time.Duration { return SettlingEpochs * c.clock.Epoch() }
+func (c *dutyContext) settlingTime() time.Duration { return SettlingEpochs * c.clock.Epoch() }
 
-func (c *circumstances) wasStarting(k *fsmpb.Key, at time.Time) bool {
-	settled := at.Add(-c.settling())
+func (c *dutyContext) wasStarting(k *fsmpb.Key, at time.Time) bool {
+	settled := at.Add(-c.settlingTime())
 	justMoved := c.past.poolAt(c.view, k, settled) != c.past.poolAt(c.view, k, at)
 	return justMoved || c.past.freed[string(k.GetPubkey())].After(settled)
 }
 
 // movedSince reports whether the key has changed its pool after a slot. Who had to serve it then is unknown.
-func (c *circumstances) movedSince(k *fsmpb.Key, slot uint64) bool {
+func (c *dutyContext) movedSince(k *fsmpb.Key, slot uint64) bool {
 	return c.past.poolAt(c.view, k, c.clock.TimeOf(slot)) != c.view.PoolOf(k)
 }
 
-// wasOutside reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
-func (c *circumstances) wasOutside(k *fsmpb.Key, slot uint64) bool {
+// wasInImportQuarantine reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
+func (c *dutyContext) wasInImportQuarantine(k *fsmpb.Key, slot uint64) bool {
 	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > c.view.Meta().GetRestore().GetConfirmedWallMs()
 	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.TimeOf(slot))
 }
 
 // votelessSlots returns the slots that lack all votes for a reason that cannot lie with the given keys.
-func (v *votes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
+func (v *epochVotes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	voted := make(map[uint64]bool)
 	for id, members := range v.committees.Members {
 		if slices.ContainsFunc(members, func(index uint32) bool { return v.included.Has(uint64(index)) }) {
@@ -118,14 +118,14 @@ func (v *votes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	wholeEpoch := len(voted) == 0 && len(others) > 0
 	voteless := make(map[uint64]bool)
 	for id := range v.committees.Members {
-		voteless[id.Slot] = wholeEpoch || others[id.Slot] > fewDuties
+		voteless[id.Slot] = wholeEpoch || others[id.Slot] > missedDutyThreshold
 	}
 	return voteless
 }
 
 // restoreSpan returns the period in which the last restore prevented signing. The period includes the whole epoch after the one
 // in which the restore was confirmed, because the low watermarks block signing until then.
-func (c *circumstances) restoreSpan() Span {
+func (c *dutyContext) restoreSpan() Span {
 	r := c.view.Meta().GetRestore()
 	if r == nil {
 		return Span{}
@@ -141,7 +141,7 @@ func (c *circumstances) restoreSpan() Span {
 var forever = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // whyMissed returns the reason why the chain lacks the key's attestation of a slot.
-func (c *circumstances) whyMissed(k *fsmpb.Key, slot uint64) string {
+func (c *dutyContext) whyMissed(k *fsmpb.Key, slot uint64) string {
 	epoch := slot / c.clock.PerEpoch
 	last := c.view.SigningHistory(k.GetPubkey()).GetAttestation()
 	signedLast := last.GetTarget() == epoch && len(last.GetSigningRoot()) > 0
@@ -161,7 +161,7 @@ func (c *circumstances) whyMissed(k *fsmpb.Key, slot uint64) string {
 }
 
 // whyNoBlock returns the reason why the chain lacks the key's block of a slot.
-func (c *circumstances) whyNoBlock(k *fsmpb.Key, slot uint64) string {
+func (c *dutyContext) whyNoBlock(k *fsmpb.Key, slot uint64) string {
 	last := c.view.SigningHistory(k.GetPubkey()).GetBlock()
 	allocation := c.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
 	changedHolder := max(k.GetProvenWallMs(), allocation.GetSinceWallMs()) > c.clock.TimeOf(slot).UnixMilli()

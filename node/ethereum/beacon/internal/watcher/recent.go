@@ -10,8 +10,8 @@ type RecentDuties struct {
 	MissedBlocks uint64 `json:"missedBlocks"`
 }
 
-// with returns the results after duties of an epoch were added.
-func (r RecentDuties) with(epoch uint64, c Counts) RecentDuties {
+// withEpoch returns the results after duties of an epoch were added.
+func (r RecentDuties) withEpoch(epoch uint64, c Counts) RecentDuties {
 	if epoch < r.Epoch {
 		r = RecentDuties{}
 	}

@@ -41,7 +41,7 @@ func recordedChain(t *testing.T) (*beaconapi.Client, map[string]json.RawMessage)
 func TestRecordedBlocksAgreeWithTheRewards(t *testing.T) {
 	t.Parallel()
 	c, answers := recordedChain(t)
-	w := &Watcher{clock: beaconapi.Clock{PerEpoch: 8}, progress: progress{chain: newWindow(8)}}
+	w := &Watcher{clock: beaconapi.Clock{PerEpoch: 8}, sessionState: sessionState{chain: newChainWindow(8)}}
 	head, _, err := c.Header(t.Context(), beaconapi.StateHead)
 	require.NoError(t, err)
 	_, err = w.chain.moveTo(t.Context(), c, head.Root, recordedEpoch)

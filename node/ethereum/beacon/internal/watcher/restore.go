@@ -93,12 +93,12 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err 
 	if len(keys) == 0 {
 		return false, nil
 	}
-	err = w.checkQuiet(view, keys, now)
-	witness := func(k *fsmpb.Key) bool { return hasValidator(k) && view.SigningHistory(k.GetPubkey()) != nil }
-	return err == nil && slices.ContainsFunc(keys, witness), err
+	err = w.checkInactive(view, keys, now)
+	hasSignedBefore := func(k *fsmpb.Key) bool { return hasValidator(k) && view.SigningHistory(k.GetPubkey()) != nil }
+	return err == nil && slices.ContainsFunc(keys, hasSignedBefore), err
 }
 
-func (w *Watcher) checkQuiet(view *fsm.View, keys []*fsmpb.Key, now time.Time) error {
+func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time) error {
 	first := w.firstAfterRestore(view)
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.EpochAt(now) {

@@ -15,7 +15,7 @@ import (
 func (w *Watcher) SendResultsTo(record func(*results.Epoch)) { w.record = record }
 
 // rootAt returns the root of the last canonical block up to a slot.
-func (w *window) rootAt(slot uint64) (root beaconapi.Bytes32) {
+func (w *chainWindow) rootAt(slot uint64) (root beaconapi.Bytes32) {
 	for _, b := range w.blocks {
 		if b.Slot <= slot {
 			root = b.Root
@@ -24,8 +24,8 @@ func (w *window) rootAt(slot uint64) (root beaconapi.Bytes32) {
 	return root
 }
 
-// votersLike returns the set of validators whose votes are as right as this attestation.
-func (w *window) votersLike(a beaconapi.Attestation, v *votes) *beaconapi.Bits {
+// voterSetFor returns the set of validators whose votes are as right as this attestation.
+func (w *chainWindow) voterSetFor(a beaconapi.Attestation, v *epochVotes) *beaconapi.Bits {
 	switch {
 	case a.Data.Target.Root != w.rootAt(v.committees.FirstSlot):
 		return &v.wrongTarget
@@ -35,9 +35,9 @@ func (w *window) votersLike(a beaconapi.Attestation, v *votes) *beaconapi.Bits {
 	return &v.right
 }
 
-// clearSlots returns the slots in which at least four fifths of the other validators' votes are right. In any other slot, a
+// conclusiveSlots returns the slots in which at least four fifths of the other validators' votes are right. In any other slot, a
 // late block or a reorg can explain a wrong vote.
-func (v *votes) clearSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
+func (v *epochVotes) conclusiveSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	others := make(map[uint64]results.VoteCounts)
 	for id, members := range v.committees.Members {
 		counts := others[id.Slot]
@@ -55,7 +55,7 @@ func (v *votes) clearSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	return slots
 }
 
-func (v *votes) voteOf(index uint64) results.Vote {
+func (v *epochVotes) voteOf(index uint64) results.Vote {
 	switch {
 	case v.wrongTarget.Has(index):
 		return results.WrongTarget
@@ -65,8 +65,8 @@ func (v *votes) voteOf(index uint64) results.Vote {
 	return results.Right
 }
 
-func (t *tally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
-	if !t.isClear[slot] {
+func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
+	if !t.isConclusive[slot] {
 		return
 	}
 	vote := t.voteOf(k.GetValidatorIndex())
@@ -78,7 +78,7 @@ func (t *tally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
 }
 
 // evaluateVotes continues the streaks of wrong votes, and marks the pods and pools in which they are a fault.
-func (t *tally) evaluateVotes() {
+func (t *epochTally) evaluateVotes() {
 	streaks := make(map[Holder]results.VoteStreak)
 	for holder, pod := range t.pods {
 		streak := t.w.wrongVotes[holder]
@@ -93,12 +93,12 @@ func (t *tally) evaluateVotes() {
 	t.w.wrongVotes = streaks
 }
 
-// isTroubled reports whether the other validators lost several blocks of the epoch too, and at least a quarter of theirs.
-func (r *epochRecord) isTroubled(ours map[uint64]*fsmpb.Key) bool {
-	var landed, lost int
+// hadChainWideLosses reports whether the other validators lost several blocks of the epoch too, and at least a quarter of theirs.
+func (r *epochRecord) hadChainWideLosses(ours map[uint64]*fsmpb.Key) bool {
+	var included, lost int
 	for _, b := range r.blocks {
 		if ours[b.Proposer] == nil {
-			landed++
+			included++
 		}
 	}
 	for _, d := range r.missedBlocks {
@@ -106,12 +106,12 @@ func (r *epochRecord) isTroubled(ours map[uint64]*fsmpb.Key) bool {
 			lost++
 		}
 	}
-	return lost > 1 && 4*lost >= landed+lost
+	return lost > 1 && 4*lost >= included+lost
 }
 
 // outcomes says what became of each of our proposals.
-func (t *tally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Proposal) {
-	troubled := t.isTroubled(ours)
+func (t *epochTally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Proposal) {
+	chainWideLosses := t.hadChainWideLosses(ours)
 	for _, p := range t.inOrder() {
 		reorged := slices.ContainsFunc(t.dropped, func(b *beaconapi.Block) bool { return b.Slot == p.Slot })
 		outcome := results.Lost
@@ -120,7 +120,7 @@ func (t *tally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Proposal) {
 			outcome = results.Landed
 		case !p.IsFaultOfPod(), p.Why == WhyBuilder:
 			outcome = results.Excused
-		case troubled, reorged:
+		case chainWideLosses, reorged:
 			outcome = results.Doubtful
 		}
 		list = append(list, results.Proposal{Slot: p.Slot, Key: validator.PublicKey(ours[p.Index].GetPubkey()), Outcome: outcome})

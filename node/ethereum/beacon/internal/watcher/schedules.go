@@ -99,7 +99,7 @@ type ForkCheck struct {
 
 // CheckForks returns the unknown forks that have begun by now. It sends no request.
 func (w *Watcher) CheckForks(now time.Time) ForkCheck {
-	check := ForkCheck{Asked: w.surveyed.Load()}
+	check := ForkCheck{Asked: w.outlookTried.Load()}
 	s := w.Summary()
 	if s == nil {
 		return check

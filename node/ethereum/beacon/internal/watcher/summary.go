@@ -64,7 +64,7 @@ type Group struct {
 	// restore or a cluster outage do not count.
 	//
 	// If a whole pod seems to be down, its keys count after a single miss. A pod seems down if none of its keys attested, and
-	// either it has more than fewDuties misses or their most frequent reason is WhyNotSigned.
+	// either it has more than missedDutyThreshold misses or their most frequent reason is WhyNotSigned.
 	Failing int64 `json:"failing,omitempty"`
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses, restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
@@ -91,9 +91,9 @@ type KeyDuties struct {
 	NextProposal time.Time
 	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts when that changes.
 	since int64
-	// neglected counts the latest misses in a row for which a pod had the key and no excuse.
-	neglected int
-	recent    RecentDuties
+	// unexcusedMisses counts the latest misses in a row for which a pod had the key and no excuse.
+	unexcusedMisses int
+	recent          RecentDuties
 }
 
 // Proposal is a block that a validator has or had to propose.

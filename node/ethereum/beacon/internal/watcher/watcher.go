@@ -24,7 +24,7 @@ import (
 // Watcher is a controller that follows the blocks of the canonical chain, and finds in them what the cluster's validators did.
 // It keeps duties in memory. It replicates only slashings, and findings about keys that may run outside the cluster.
 //
-// Once in each slot it extends its cache of recent blocks ([window]) to the chain's head. Then it runs the tasks that are due:
+// Once in each slot it extends its cache of recent blocks ([chainWindow]) to the chain's head. Then it runs the tasks that are due:
 //
 //   - With each block, it records slashings (slashings.go).
 //   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates the epoch before the last, whose
@@ -42,43 +42,43 @@ type Watcher struct {
 	metrics             *dutyMetrics
 	summary             atomic.Pointer[Summary]
 	// updating serializes the changes of summary.
-	updating sync.Mutex
-	places   atomic.Pointer[queuePlaces]
+	updating       sync.Mutex
+	queuePositions atomic.Pointer[queuePositions]
 	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is not the leader.
 	keys         atomic.Pointer[map[uint64]KeyDuties]
 	sinceRestore atomic.Pointer[restoreEvidence]
 	unsigned     unsignedNotes
-	// surveyed is true once this node has tried to read the outlook.
-	surveyed atomic.Bool
+	// outlookTried is true once this node has tried to read the outlook.
+	outlookTried atomic.Bool
 	// record may be nil.
 	record func(*results.Epoch)
 
-	progress
+	sessionState
 }
 
-// progress is the watcher's working state, which is reset for each leadership session.
-type progress struct {
-	chain *window
-	// trusted is the beacon node that has passed [beaconapi.Client.CheckNode] in the epoch trustedIn.
-	trusted   *beaconapi.Client
-	trustedIn uint64
-	// ours has the keys by validator index, as they were in the epoch oursIn.
-	ours   map[uint64]*fsmpb.Key
-	oursIn uint64
+// sessionState is the watcher's working state, which is reset for each leadership session.
+type sessionState struct {
+	chain *chainWindow
+	// verifiedNode is the beacon node that has passed [beaconapi.Client.CheckNode] in the epoch verifiedEpoch.
+	verifiedNode  *beaconapi.Client
+	verifiedEpoch uint64
+	// ownKeys has the keys by validator index, as they were in the epoch ownKeysEpoch.
+	ownKeys      map[uint64]*fsmpb.Key
+	ownKeysEpoch uint64
 	// next is the oldest epoch whose duties have not been evaluated yet. attempts counts consecutive failures to read an
 	// epoch. Only a success resets it; skipping an epoch does not.
 	next     uint64
 	attempts int
-	// counted is the last epoch that was added to the summary's totals, by this leader or an earlier one.
-	counted uint64
-	// checked is the epoch of the last quarantine check. planned is the epoch in which the proposers were last read.
-	checked, planned uint64
-	// quiet holds the last epoch in which a quarantined key was seen inactive on the chain. It covers the keys whose
+	// countedEpoch is the last epoch that was added to the summary's totals, by this leader or an earlier one.
+	countedEpoch uint64
+	// checkedEpoch is the epoch of the last quarantine check. cachedEpoch is the epoch in which the proposers were last read.
+	checkedEpoch, cachedEpoch uint64
+	// lastInactiveEpoch holds the last epoch in which a quarantined key was seen inactive on the chain. It covers the keys whose
 	// quarantine cannot end until they have been inactive for two epochs in a row.
-	quiet map[proofOf]uint64
+	lastInactiveEpoch map[proofID]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
-	past    history
+	past    auditHistory
 	// wrongVotes has the pods and pools whose latest votes were mostly wrong.
 	wrongVotes map[Holder]results.VoteStreak
 }
@@ -115,7 +115,7 @@ func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary,
 			w.unsigned.note(s.View(), epoch)
 		}
 	})
-	background.Go(func() { w.followOutlook(ctx, s) })
+	background.Go(func() { w.watchOutlook(ctx, s) })
 	for {
 		w.step(ctx, s, time.Now())
 		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always arrived.
@@ -129,7 +129,7 @@ func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary,
 }
 
 func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
-	w.progress = progress{chain: newWindow(w.clock.PerEpoch)}
+	w.sessionState = sessionState{chain: newChainWindow(w.clock.PerEpoch)}
 	if own := w.Summary(); earlier != nil && (own == nil || earlier.IsNewerThan(own)) {
 		w.summary.Store(earlier)
 	}
@@ -142,15 +142,15 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 	// the first new epoch needs the results of the epoch before it.
 	w.next = max(w.clock.EpochAt(stopped), inclusionEpochs+1) - inclusionEpochs - 1
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
-		w.counted = s.Epoch
+		w.countedEpoch = s.Epoch
 		w.next = s.Epoch
 	}
 }
 
 func (w *Watcher) end() {
-	w.progress = progress{}
+	w.sessionState = sessionState{}
 	w.keys.Store(nil)
-	w.places.Store(nil)
+	w.queuePositions.Store(nil)
 	w.sinceRestore.Store(nil)
 	w.metrics.reset()
 	w.nodes.Config.HTTP.CloseIdleConnections()
@@ -162,7 +162,7 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 	reached := false
 	var heads []uint64
 	err := w.nodes.Try(ctx, func(c *beaconapi.Client) error {
-		if err := w.trust(ctx, c, slot/w.clock.PerEpoch); err != nil {
+		if err := w.verifyNode(ctx, c, slot/w.clock.PerEpoch); err != nil {
 			return err
 		}
 		reached = true
@@ -172,7 +172,7 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 			err = w.checkRecent(c, head, slot)
 		}
 		if err != nil {
-			w.trusted = nil
+			w.verifiedNode = nil
 			return err
 		}
 		if head.Slot == 0 { // There are no duties to read yet, and a beacon node need not serve them before genesis.
@@ -188,16 +188,16 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 	}
 }
 
-// trust checks once in each epoch that a beacon node is synced and on the right network.
-func (w *Watcher) trust(ctx context.Context, c *beaconapi.Client, epoch uint64) error {
-	if w.trusted == c && w.trustedIn == epoch {
+// verifyNode checks once in each epoch that a beacon node is synced and on the right network.
+func (w *Watcher) verifyNode(ctx context.Context, c *beaconapi.Client, epoch uint64) error {
+	if w.verifiedNode == c && w.verifiedEpoch == epoch {
 		return nil
 	}
 	if err := c.CheckNode(ctx); err != nil {
 		return err
 	}
-	w.trusted = c
-	w.trustedIn = epoch
+	w.verifiedNode = c
+	w.verifiedEpoch = epoch
 	return nil
 }
 
@@ -225,31 +225,31 @@ func (w *Watcher) checkRecent(c *beaconapi.Client, head beaconapi.Header, presen
 
 func (w *Watcher) read(ctx context.Context, c *beaconapi.Client, s keystate.Session, head beaconapi.Header) error {
 	present := head.Slot / w.clock.PerEpoch
-	if w.ours == nil || w.oursIn != present {
-		w.ours = inUse(s.View())
-		w.oursIn = present
+	if w.ownKeys == nil || w.ownKeysEpoch != present {
+		w.ownKeys = keysByValidatorIndex(s.View())
+		w.ownKeysEpoch = present
 	}
 	if err := w.catchUp(ctx, c, s, head); err != nil {
 		return err
 	}
-	if err := w.follow(ctx, c, head); err != nil {
+	if err := w.extendWindow(ctx, c, head); err != nil {
 		return err
 	}
 	return errors.Join(
 		w.recordSlashings(ctx, c, s),
 		w.checkRestore(ctx, c, s.View()),
-		w.plan(ctx, c, s.View(), present),
+		w.cacheEpochDuties(ctx, c, s.View(), present),
 		w.evaluateAll(ctx, c, s),
 		w.checkQuarantines(ctx, c, s, present),
 	)
 }
 
-// follow extends the cache of recent blocks up to the given block. It adds the keys that the new blocks slash to w.slashed.
-func (w *Watcher) follow(ctx context.Context, c *beaconapi.Client, to beaconapi.Header) error {
+// extendWindow extends the cache of recent blocks up to the given block. It adds the keys that the new blocks slash to w.slashed.
+func (w *Watcher) extendWindow(ctx context.Context, c *beaconapi.Client, to beaconapi.Header) error {
 	added, err := w.chain.moveTo(ctx, c, to.Root, w.next)
 	for _, b := range added {
 		for _, index := range b.Slashed {
-			if k := w.ours[index]; k != nil && !slices.Contains(w.slashed, k) {
+			if k := w.ownKeys[index]; k != nil && !slices.Contains(w.slashed, k) {
 				w.slashed = append(w.slashed, k)
 			}
 		}
@@ -257,21 +257,21 @@ func (w *Watcher) follow(ctx context.Context, c *beaconapi.Client, to beaconapi.
 	return err
 }
 
-// plan reads and caches the committees and proposers of the present epoch, because not every beacon node serves them later. It
+// cacheEpochDuties reads and caches the committees and proposers of the present epoch, because not every beacon node serves them later. It
 // publishes the cluster's block proposals for this epoch and the next.
-func (w *Watcher) plan(ctx context.Context, c *beaconapi.Client, view *fsm.View, epoch uint64) error {
+func (w *Watcher) cacheEpochDuties(ctx context.Context, c *beaconapi.Client, view *fsm.View, epoch uint64) error {
 	_, committeesErr := w.chain.committeesOf(ctx, c, epoch)
 	_, syncErr := w.chain.syncCommitteeOf(ctx, c, epoch)
 	present, proposersErr := w.chain.proposersOf(ctx, c, epoch)
-	if proposersErr == nil && w.planned < epoch {
+	if proposersErr == nil && w.cachedEpoch < epoch {
 		next, _ := c.Proposers(ctx, epoch+1) // Ignore errors: before Fulu, the next epoch's proposers may be unknown.
 		var upcoming []Proposal
 		for _, d := range slices.Concat(present, next) {
-			if k := view.Key(w.ours[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
+			if k := view.Key(w.ownKeys[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
 				upcoming = append(upcoming, w.proposal(k, HolderOf(view, k), uint64(d.Slot)))
 			}
 		}
-		w.planned = epoch
+		w.cachedEpoch = epoch
 		w.update(func(s *Summary) { s.Upcoming = upcoming })
 	}
 	return errors.Join(committeesErr, syncErr, proposersErr)
@@ -325,9 +325,9 @@ func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
 	return d, known
 }
 
-// inUse returns the keys that have a validator, by validator index. It omits retired keys, and keys that have been in quarantine
+// keysByValidatorIndex returns the keys that have a validator, by validator index. It omits retired keys, and keys that have been in quarantine
 // since their import.
-func inUse(view *fsm.View) map[uint64]*fsmpb.Key {
+func keysByValidatorIndex(view *fsm.View) map[uint64]*fsmpb.Key {
 	keys := make(map[uint64]*fsmpb.Key)
 	for k := range view.Keys(nil) {
 		if hasValidator(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && !fsm.IsQuarantinedSinceImport(k) {

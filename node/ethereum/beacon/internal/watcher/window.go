@@ -10,12 +10,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// window is the recent part of the canonical chain. These invariants hold:
+// chainWindow is the recent part of the canonical chain. These invariants hold:
 //
 //  1. Each block is the parent of the next one. A slot between two of them is therefore known to be empty.
 //  2. Committees and proposers belong to the same chain as the blocks. A reorg removes those that it may have changed.
 //  3. A vote or a block that a reorg has dropped is remembered, because it shows that its key runs somewhere.
-type window struct {
+type chainWindow struct {
 	perEpoch uint64
 	// blocks has the oldest first.
 	blocks []*beaconapi.Block
@@ -34,11 +34,11 @@ type epochFacts struct {
 	droppedBlocks []*beaconapi.Block
 }
 
-func newWindow(perEpoch uint64) *window {
-	return &window{perEpoch: perEpoch, epochs: make(map[uint64]*epochFacts), syncCommittees: make(map[uint64][]beaconapi.Number)}
+func newChainWindow(perEpoch uint64) *chainWindow {
+	return &chainWindow{perEpoch: perEpoch, epochs: make(map[uint64]*epochFacts), syncCommittees: make(map[uint64][]beaconapi.Number)}
 }
 
-func (w *window) facts(epoch uint64) *epochFacts {
+func (w *chainWindow) facts(epoch uint64) *epochFacts {
 	if w.epochs[epoch] == nil {
 		w.epochs[epoch] = &epochFacts{}
 	}
@@ -46,15 +46,15 @@ func (w *window) facts(epoch uint64) *epochFacts {
 }
 
 // tip returns the newest block. The window must not be empty.
-func (w *window) tip() *beaconapi.Block { return w.blocks[len(w.blocks)-1] }
+func (w *chainWindow) tip() *beaconapi.Block { return w.blocks[len(w.blocks)-1] }
 
 // hasStartOf reports whether the window reaches back to the first slot of the epoch.
-func (w *window) hasStartOf(epoch uint64) bool {
+func (w *chainWindow) hasStartOf(epoch uint64) bool {
 	return len(w.blocks) > 0 && w.blocks[0].Slot <= epoch*w.perEpoch
 }
 
 // lengthUpTo returns the number of blocks up to the one with this root, or 0 if the window lacks that block.
-func (w *window) lengthUpTo(root beaconapi.Bytes32) int {
+func (w *chainWindow) lengthUpTo(root beaconapi.Bytes32) int {
 	return 1 + slices.IndexFunc(w.blocks, func(b *beaconapi.Block) bool { return b.Root == root })
 }
 
@@ -63,7 +63,7 @@ func (w *window) lengthUpTo(root beaconapi.Bytes32) int {
 //
 // It stops earlier if the beacon node lacks an ancestor, or on reaching the start of the epoch given by the argument from. If
 // the fetched blocks do not connect to the window, they replace it. After an error the window is unchanged.
-func (w *window) moveTo(
+func (w *chainWindow) moveTo(
 	ctx context.Context, c *beaconapi.Client, root beaconapi.Bytes32, from uint64,
 ) (added []*beaconapi.Block, err error) {
 	kept := w.lengthUpTo(root)
@@ -96,7 +96,7 @@ func (w *window) moveTo(
 
 // dropAfter truncates the window after a reorg. The argument kept is how many of the oldest blocks remain. The votes and
 // proposers of the dropped blocks are remembered.
-func (w *window) dropAfter(kept int) {
+func (w *chainWindow) dropAfter(kept int) {
 	if kept == len(w.blocks) {
 		return
 	}
@@ -122,7 +122,7 @@ func (w *window) dropAfter(kept int) {
 	}
 }
 
-func (w *window) rememberDropped(b *beaconapi.Block) {
+func (w *chainWindow) rememberDropped(b *beaconapi.Block) {
 	for _, a := range b.Attestations {
 		if facts := w.epochs[uint64(a.Data.Slot)/w.perEpoch]; facts != nil && facts.committees != nil {
 			_ = facts.committees.AddVoters(&facts.droppedVoters, a) // Skip an attestation that does not fit the committees.
@@ -134,7 +134,7 @@ func (w *window) rememberDropped(b *beaconapi.Block) {
 
 // forgetBefore removes the data of all epochs before the given one. It keeps the last block at or before the epoch's first
 // slot, because that block proves that the window covers the epoch from its start.
-func (w *window) forgetBefore(epoch uint64) {
+func (w *chainWindow) forgetBefore(epoch uint64) {
 	for len(w.blocks) > 1 && w.blocks[1].Slot <= epoch*w.perEpoch {
 		w.blocks = slices.Delete(w.blocks, 0, 1)
 	}
@@ -144,7 +144,7 @@ func (w *window) forgetBefore(epoch uint64) {
 
 // blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names validator 0 although no one
 // proposed it.
-func (w *window) blocksOf(epoch uint64) []*beaconapi.Block {
+func (w *chainWindow) blocksOf(epoch uint64) []*beaconapi.Block {
 	return slices.DeleteFunc(slices.Clone(w.blocks), func(b *beaconapi.Block) bool { return b.Slot/w.perEpoch != epoch || b.Slot == 0 })
 }
 
@@ -152,7 +152,7 @@ var errReorg = errors.New("the chain changed while its committees were read")
 
 // committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not be later than that of the
 // window's newest block.
-func (w *window) committeesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*beaconapi.Committees, error) {
+func (w *chainWindow) committeesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*beaconapi.Committees, error) {
 	facts := w.facts(epoch)
 	if facts.committees != nil {
 		return facts.committees, nil
@@ -174,7 +174,7 @@ func (w *window) committeesOf(ctx context.Context, c *beaconapi.Client, epoch ui
 }
 
 // proposersOf returns the proposers of an epoch. It reads them once.
-func (w *window) proposersOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (_ []beaconapi.ProposerDuty, err error) {
+func (w *chainWindow) proposersOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (_ []beaconapi.ProposerDuty, err error) {
 	facts := w.facts(epoch)
 	if facts.proposers == nil {
 		facts.proposers, err = c.Proposers(ctx, epoch)
@@ -186,7 +186,7 @@ func (w *window) proposersOf(ctx context.Context, c *beaconapi.Client, epoch uin
 }
 
 // syncCommitteeOf returns the sync committee of an epoch. It reads the committee once for each period.
-func (w *window) syncCommitteeOf(ctx context.Context, c *beaconapi.Client, epoch uint64) ([]beaconapi.Number, error) {
+func (w *chainWindow) syncCommitteeOf(ctx context.Context, c *beaconapi.Client, epoch uint64) ([]beaconapi.Number, error) {
 	if w.syncPeriod == 0 {
 		period, err := c.SyncPeriod(ctx)
 		if err != nil {
@@ -205,8 +205,8 @@ func (w *window) syncCommitteeOf(ctx context.Context, c *beaconapi.Client, epoch
 	return seats, nil
 }
 
-// votes has the attestations of an epoch that the window's blocks contain.
-type votes struct {
+// epochVotes has the attestations of an epoch that the window's blocks contain.
+type epochVotes struct {
 	epoch      uint64
 	committees *beaconapi.Committees
 	included   beaconapi.Bits
@@ -215,23 +215,23 @@ type votes struct {
 	// voted is the set of validators with an attestation in any block, even in one that a reorg has dropped. active also
 	// contains the validators that proposed a block in the epoch, whether it was dropped or not.
 	voted, active beaconapi.Bits
-	// whole is true if the window reaches back to the start of the epoch.
-	whole bool
+	// isComplete is true if the window reaches back to the start of the epoch.
+	isComplete bool
 }
 
-func (w *window) votesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*votes, error) {
+func (w *chainWindow) votesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*epochVotes, error) {
 	k, err := w.committeesOf(ctx, c, epoch)
 	if err != nil {
 		return nil, err
 	}
 	facts := w.facts(epoch)
-	v := &votes{epoch: epoch, committees: k, whole: w.hasStartOf(epoch)}
+	v := &epochVotes{epoch: epoch, committees: k, isComplete: w.hasStartOf(epoch)}
 	for _, b := range w.blocks {
 		for _, a := range b.Attestations {
 			if uint64(a.Data.Slot)/w.perEpoch != epoch {
 				continue
 			}
-			if err := k.AddVoters(w.votersLike(a, v), a); err != nil {
+			if err := k.AddVoters(w.voterSetFor(a, v), a); err != nil {
 				facts.committees = nil
 				return nil, fmt.Errorf("block %d from beacon node %s: %w", b.Slot, c.Origin, err)
 			}
@@ -254,8 +254,8 @@ func (w *window) votesOf(ctx context.Context, c *beaconapi.Client, epoch uint64)
 // checkConclusive checks that a missing vote in this epoch proves that the validator was not running. That requires all blocks
 // of the epoch, and the votes of at least half of the validators. A chain with fewer votes may be a minority fork, and the
 // validator may be voting on another fork.
-func (v *votes) checkConclusive(advice string) error {
-	if !v.whole {
+func (v *epochVotes) checkConclusive(advice string) error {
+	if !v.isComplete {
 		return fmt.Errorf("the beacon node has not served all blocks of epoch %d", v.epoch)
 	}
 	if voters := v.included.Count(); 2*voters < v.committees.Active {

@@ -14,11 +14,11 @@ import (
 // pollInterval is the time between two requests to a beacon node that does not have the slot's block yet.
 const pollInterval = 50 * time.Millisecond
 
-// witness is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except client, name and questions.
-type witness struct {
-	client    *beaconapi.Client
-	name      string
-	questions chan question
+// beaconNode is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except client, name and queries.
+type beaconNode struct {
+	client  *beaconapi.Client
+	name    string
+	queries chan voteQuery
 
 	// asking is true while a query to the beacon node is in flight. askedAt is when the latest query began, and nextSlot is
 	// that query's slot plus 1.
@@ -43,8 +43,8 @@ type witness struct {
 	dissents bool
 }
 
-// question asks what a beacon node would vote for in a slot. The slot's attestations are due at the given time.
-type question struct {
+// voteQuery asks what a beacon node would vote for in a slot. The slot's attestations are due at the given time.
+type voteQuery struct {
 	slot uint64
 	due  time.Time
 	// timeout limits the query. After that long, the aggregates are due, and an answer helps no vote of the slot.
@@ -52,8 +52,8 @@ type question struct {
 }
 
 // awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is too early to ask for its vote.
-func (w *witness) awaitsBlock() bool {
-	return w.asking && !w.silent && time.Since(w.lackedBlockAt) < maxWaitWithoutBlock
+func (n *beaconNode) awaitsBlock() bool {
+	return n.asking && !n.silent && time.Since(n.lackedBlockAt) < maxWaitWithoutBlock
 }
 
 // askAll asks each beacon node, in the background, what it would vote for in the current slot. It skips nodes that have a
@@ -64,7 +64,7 @@ func (c *Confirmer) askAll(now time.Time) {
 	due := c.clock.TimeOf(slot).Add(attestation)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		// Compare nextSlot with == and not >=. Otherwise, if the cluster's clock were set back, no beacon node would be asked
 		// until the clock had caught up.
 		if w.asking || w.nextSlot == slot+1 {
@@ -74,16 +74,16 @@ func (c *Confirmer) askAll(now time.Time) {
 		w.askedAt = time.Now()
 		w.nextSlot = slot + 1
 		w.lackedBlockAt = time.Time{}
-		w.questions <- question{slot, time.Now().Add(due.Sub(now)), aggregate}
+		w.queries <- voteQuery{slot, time.Now().Add(due.Sub(now)), aggregate}
 	}
 }
 
-// giveUpWaiting marks the beacon nodes that have not answered within maxWait as silent, so that later calls of
+// markSlowNodesSilent marks the beacon nodes that have not answered within maxWait as silent, so that later calls of
 // [Confirmer.Confirm] do not wait for them. It reports whether a beacon node still has time to answer.
-func (c *Confirmer) giveUpWaiting() (answerIsDue bool) {
+func (c *Confirmer) markSlowNodesSilent() (answerIsDue bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range c.witnesses {
+	for _, w := range c.beaconNodes {
 		switch {
 		case !w.asking, w.silent, w.awaitsBlock():
 		case time.Since(w.askedAt) < maxWait:
@@ -96,8 +96,8 @@ func (c *Confirmer) giveUpWaiting() (answerIsDue bool) {
 	return answerIsDue
 }
 
-// change runs do under the lock, and then wakes the waiting requests.
-func (c *Confirmer) change(do func()) {
+// updateAndWake runs do under the lock, and then wakes the waiting requests.
+func (c *Confirmer) updateAndWake(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do()
@@ -110,15 +110,15 @@ func (c *Confirmer) wake() {
 	c.changed = make(chan struct{})
 }
 
-// serve sends the queued questions to one beacon node and records the answers, until the context ends.
-func (c *Confirmer) serve(ctx context.Context, w *witness) {
+// runQueries sends the queued questions to one beacon node and records the answers, until the context ends.
+func (c *Confirmer) runQueries(ctx context.Context, w *beaconNode) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case q := <-w.questions:
-			vote, err := c.ask(ctx, w, q)
-			c.change(func() {
+		case q := <-w.queries:
+			vote, err := c.queryVote(ctx, w, q)
+			c.updateAndWake(func() {
 				w.record(q.slot, vote, err)
 				c.compare(q.slot)
 			})
@@ -126,10 +126,10 @@ func (c *Confirmer) serve(ctx context.Context, w *witness) {
 	}
 }
 
-// ask returns what the beacon node would vote for in the slot. It first waits until the node has the slot's block, or until
+// queryVote returns what the beacon node would vote for in the slot. It first waits until the node has the slot's block, or until
 // attestations are due. Asking earlier would make validators vote for an old head, because Prysm caches its first answer of a
 // slot for all its clients.
-func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, error) {
+func (c *Confirmer) queryVote(ctx context.Context, w *beaconNode, q voteQuery) (*Vote, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	for {
@@ -140,7 +140,7 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 		if head >= q.slot || time.Until(q.due) <= 0 {
 			return ReadVote(ctx, w.client, q.slot, c.clock.PerEpoch)
 		}
-		c.change(func() { w.lackedBlockAt = time.Now() })
+		c.updateAndWake(func() { w.lackedBlockAt = time.Now() })
 		if err := sleep.For(ctx, min(pollInterval, time.Until(q.due))); err != nil {
 			return nil, err
 		}
@@ -148,16 +148,16 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 }
 
 // record stores the beacon node's answer or error, and marks the query as finished.
-func (w *witness) record(slot uint64, vote *Vote, err error) {
-	w.answeredSlot = slot
-	w.asking = false
-	w.failure = err
+func (n *beaconNode) record(slot uint64, vote *Vote, err error) {
+	n.answeredSlot = slot
+	n.asking = false
+	n.failure = err
 	// A syncing beacon node counts against a vote, because it may have rejected the chain that the others follow. An offline
 	// execution client implies no such disagreement, so that case counts as silent (not answering) instead.
-	w.syncing = errors.Is(err, beaconapi.ErrSyncing) && !errors.Is(err, beaconapi.ErrExecutionOffline)
-	w.silent = err != nil && !w.syncing
-	if !w.silent {
-		w.vote = vote
+	n.syncing = errors.Is(err, beaconapi.ErrSyncing) && !errors.Is(err, beaconapi.ErrExecutionOffline)
+	n.silent = err != nil && !n.syncing
+	if !n.silent {
+		n.vote = vote
 	}
 }
 

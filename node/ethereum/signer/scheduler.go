@@ -11,15 +11,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// turns decides which signing request gets a processor next. A turn is the right to compute one signature.
+// scheduler decides which signing request gets a processor next. A turn is the right to compute one signature.
 //
 // Every turn needs one of the GOMAXPROCS processors. Messages that clients request by the thousand are bulk work (see
 // [urgency.bulk]), and also need a permit, called a bulk slot. There are half as many bulk slots as processors, but at least
 // one. That leaves processors for Raft and for requests that have not been read yet.
 //
 // A duty is any request that is not bulk work. It spends most of its time getting the leader's decision, which is slower when
-// all processors are busy. So requests of the lowest urgency are held back while a duty is in progress (from beginDuty to
-// endDuty). These holds last at most holdPerSlot in each slot. A request that is held back waits as if no resources were free.
+// all processors are busy. So requests of the lowest urgency are held back while a duty is in progress (from beginUrgent to
+// endUrgent). These holds last at most holdPerSlot in each slot. A request that is held back waits as if no resources were free.
 //
 // A request is in one of these states:
 //
@@ -29,7 +29,7 @@ import (
 //
 // The transitions are:
 //
-//	new → running        The resources that the request needs are free (enter).
+//	new → running        The resources that the request needs are free (acquire).
 //	new → waiting        They are not free. If the pod has used up its quota (turnsPerSlot), the request gets the lowest
 //	                     urgency, and is bulk work from then on.
 //	waiting → running    Resources are released or a hold ends, and the request is the next one that can run (grant).
@@ -38,23 +38,23 @@ import (
 //
 // These invariants hold whenever the mutex is not held:
 //
-//  1. free plus the number of running requests is the number of processors.
-//  2. bulk plus the number of running bulk requests is the number of bulk slots.
+//  1. freeProcessors plus the number of running requests is the number of processors.
+//  2. freeBulkSlots plus the number of running bulk requests is the number of bulk slots.
 //  3. No request waits while the resources that it needs are free. So a new request that runs immediately overtakes no
 //     request that could have run. The one exception is the instant before holdTimer fires.
 //
 // Waiting requests run in the order of their urgency, except that bulk work is skipped while no bulk slot is free. Within
 // one urgency, the pods are served round-robin, and each pod's requests in the order of their arrival. Together with the
 // quota, this ensures that a pod that floods the signer mainly delays itself.
-type turns struct {
+type scheduler struct {
 	mu sync.Mutex
-	// free is the number of processors that are not in use.
-	free int
-	// bulk is the number of free bulk slots, the permits that limit how many high-volume requests are signed at once.
-	bulk   int
-	queues [urgencies]queue
-	// duties is the number of urgent requests in progress, that is, between beginDuty and endDuty.
-	duties int
+	// freeProcessors is the number of processors that are not in use.
+	freeProcessors int
+	// freeBulkSlots is the number of free bulk slots, the permits that limit how many high-volume requests are signed at once.
+	freeBulkSlots int
+	queues        [urgencyCount]queue
+	// urgentInProgress is the number of urgent requests in progress, that is, between beginUrgent and endUrgent.
+	urgentInProgress int
 	// holdUntil is the time until which requests of the lowest urgency are held back. It is in the past if they are not.
 	// holdTimer grants turns at that time.
 	holdUntil time.Time
@@ -64,7 +64,7 @@ type turns struct {
 	// holdLeft is how much of holdPerSlot is still available in this slot.
 	holdLeft time.Duration
 	// used counts the requests of each pod that had to wait, by the pod's name and by urgency.
-	used map[string]*[urgencies]int
+	used map[string]*[urgencyCount]int
 }
 
 // queue holds the waiting requests of one urgency.
@@ -75,30 +75,30 @@ type queue struct {
 	next list.List
 }
 
-func newTurns() *turns {
-	t := &turns{free: runtime.GOMAXPROCS(0), bulk: max(1, runtime.GOMAXPROCS(0)/2), used: make(map[string]*[urgencies]int)}
-	t.holdLeft = holdPerSlot
-	for i := range t.queues {
-		t.queues[i].pods = make(map[string]*list.List)
+func newScheduler() *scheduler {
+	s := &scheduler{freeProcessors: runtime.GOMAXPROCS(0), freeBulkSlots: max(1, runtime.GOMAXPROCS(0)/2), used: make(map[string]*[urgencyCount]int)}
+	s.holdLeft = holdPerSlot
+	for i := range s.queues {
+		s.queues[i].pods = make(map[string]*list.List)
 	}
-	return t
+	return s
 }
 
-// enter blocks until a request of the named pod may use a processor to compute a signature. slot is the current beacon chain
+// acquire blocks until a request of the named pod may use a processor to compute a signature. slot is the current beacon chain
 // slot. After a success, the caller must call leave exactly once to release the processor.
 //
 // pod is the pod's full name. It has no UID, because a caller can claim any UID, even that of
 // another pod.
-func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
+func (s *scheduler) acquire(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
 	// The closure deliberately reads u when it is called. chargeQuota below may lower the urgency, and the final urgency
 	// determines which resources the request takes and must release.
-	leave = func() { t.release(u) }
-	t.mu.Lock()
-	if t.available(u) {
-		t.bulk -= u.bulk()
-		t.free--
-		t.mu.Unlock()
-		if u == vote {
+	leave = func() { s.release(u) }
+	s.mu.Lock()
+	if s.available(u) {
+		s.freeBulkSlots -= u.bulk()
+		s.freeProcessors--
+		s.mu.Unlock()
+		if u == voteUrgency {
 			// Let the other requests of a decided batch queue here. Otherwise each would find a free processor when Go runs it, and
 			// all their signatures would come before Raft's next heartbeat.
 			runtime.Gosched()
@@ -106,8 +106,8 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 		return leave, nil
 	}
 	turn := make(chan struct{})
-	u = t.chargeQuota(pod, u, slot)
-	q := &t.queues[u]
+	u = s.chargeQuota(pod, u, slot)
+	q := &s.queues[u]
 	waiting := q.pods[pod]
 	if waiting == nil {
 		waiting = list.New()
@@ -115,103 +115,103 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 		q.next.PushBack(pod)
 	}
 	place := waiting.PushBack(turn)
-	t.mu.Unlock()
+	s.mu.Unlock()
 	select {
 	case <-turn:
 		return leave, nil
 	case <-ctx.Done():
 	}
-	t.mu.Lock()
+	s.mu.Lock()
 	select {
 	case <-turn: // The turn was granted while the context ended.
-		t.mu.Unlock()
+		s.mu.Unlock()
 		leave()
 	default:
 		waiting.Remove(place) // If the pod's list is now empty, grantNext drops it.
-		t.mu.Unlock()
+		s.mu.Unlock()
 	}
 	return nil, fmt.Errorf("waiting for a processor: %w", ctx.Err())
 }
 
 // chargeQuota counts a waiting request against the pod's quota for the slot. It returns u while the pod is within its quota,
 // and the lowest urgency once the pod exceeds it.
-func (t *turns) chargeQuota(pod string, u urgency, slot uint64) urgency {
-	t.renew(slot)
-	if t.used[pod] == nil {
-		t.used[pod] = new([urgencies]int)
+func (s *scheduler) chargeQuota(pod string, u urgency, slot uint64) urgency {
+	s.resetForSlot(slot)
+	if s.used[pod] == nil {
+		s.used[pod] = new([urgencyCount]int)
 	}
-	t.used[pod][u]++
-	if t.used[pod][u] > turnsPerSlot[u] {
-		return later
+	s.used[pod][u]++
+	if s.used[pod][u] > turnsPerSlot[u] {
+		return lowestUrgency
 	}
 	return u
 }
 
-// renew resets the limits of a slot when another slot begins.
-func (t *turns) renew(slot uint64) {
-	if slot != t.slot {
-		t.slot = slot
-		t.holdLeft = holdPerSlot
-		clear(t.used)
+// resetForSlot resets the limits of a slot when another slot begins.
+func (s *scheduler) resetForSlot(slot uint64) {
+	if slot != s.slot {
+		s.slot = slot
+		s.holdLeft = holdPerSlot
+		clear(s.used)
 	}
 }
 
-// beginDuty marks the start of an urgent request. While any urgent request is in progress, requests of the lowest urgency are
-// held back. They are held back for at most holdPerSlot in total during each beacon chain slot. The caller must call endDuty
+// beginUrgent marks the start of an urgent request. While any urgent request is in progress, requests of the lowest urgency are
+// held back. They are held back for at most holdPerSlot in total during each beacon chain slot. The caller must call endUrgent
 // exactly once.
-func (t *turns) beginDuty(slot uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.duties++
-	if t.duties > 1 {
+func (s *scheduler) beginUrgent(slot uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.urgentInProgress++
+	if s.urgentInProgress > 1 {
 		return
 	}
-	t.renew(slot)
-	t.holdUntil = time.Now().Add(t.holdLeft)
-	t.holdTimer = time.AfterFunc(t.holdLeft, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.grant()
+	s.resetForSlot(slot)
+	s.holdUntil = time.Now().Add(s.holdLeft)
+	s.holdTimer = time.AfterFunc(s.holdLeft, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.grant()
 	})
-	t.holdLeft = 0
+	s.holdLeft = 0
 }
 
-// endDuty marks an urgent request as finished. If no other is in progress, it lets the held-back requests run, and returns the
+// endUrgent marks an urgent request as finished. If no other is in progress, it lets the held-back requests run, and returns the
 // unused hold time to the slot's budget.
-func (t *turns) endDuty() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.duties--
-	if t.duties > 0 {
+func (s *scheduler) endUrgent() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.urgentInProgress--
+	if s.urgentInProgress > 0 {
 		return
 	}
-	t.holdTimer.Stop()
-	t.holdLeft = max(t.holdLeft, time.Until(t.holdUntil))
-	t.holdUntil = time.Time{}
-	t.grant()
+	s.holdTimer.Stop()
+	s.holdLeft = max(s.holdLeft, time.Until(s.holdUntil))
+	s.holdUntil = time.Time{}
+	s.grant()
 }
 
 // available reports whether the resources for a turn of this urgency are free.
-func (t *turns) available(u urgency) bool {
-	held := u == later && time.Now().Before(t.holdUntil)
-	return !held && t.free > 0 && t.bulk >= u.bulk()
+func (s *scheduler) available(u urgency) bool {
+	held := u == lowestUrgency && time.Now().Before(s.holdUntil)
+	return !held && s.freeProcessors > 0 && s.freeBulkSlots >= u.bulk()
 }
 
 // release gives back what a turn of this urgency holds.
-func (t *turns) release(ended urgency) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.free++
-	t.bulk += ended.bulk()
-	t.grant()
+func (s *scheduler) release(ended urgency) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.freeProcessors++
+	s.freeBulkSlots += ended.bulk()
+	s.grant()
 }
 
 // grant starts as many waiting requests as possible, the most urgent first.
-func (t *turns) grant() {
-	for u := range urgencies {
-		for t.available(u) && t.queues[u].grantNext() {
-			t.bulk -= u.bulk()
-			t.free--
+func (s *scheduler) grant() {
+	for u := range urgencyCount {
+		for s.available(u) && s.queues[u].grantNext() {
+			s.freeBulkSlots -= u.bulk()
+			s.freeProcessors--
 		}
 	}
 }
@@ -242,33 +242,33 @@ func (q *queue) grantNext() bool {
 type urgency int
 
 const (
-	// proposal is the urgency of a block, and of the other messages that a validator signs in order to propose a block.
-	proposal urgency = iota
-	// selection is the urgency of a selection proof for the present slot. Prysm asks for all such proofs before it proposes.
-	selection
-	// vote is the urgency of an attestation, an aggregate or a committee message.
-	vote
-	// later is the lowest urgency. It applies to messages that are not needed in the current slot.
-	later
-	urgencies
+	// proposalUrgency is the urgency of a block, and of the other messages that a validator signs in order to propose a block.
+	proposalUrgency urgency = iota
+	// selectionUrgency is the urgency of a selection proof for the present slot. Prysm asks for all such proofs before it proposes.
+	selectionUrgency
+	// voteUrgency is the urgency of an attestation, an aggregate or a committee message.
+	voteUrgency
+	// lowestUrgency is the lowest urgency. It applies to messages that are not needed in the current slot.
+	lowestUrgency
+	urgencyCount
 )
 
 // turnsPerSlot limits how many requests of each urgency one pod may queue during one slot. Further requests get the lowest
 // urgency. The limits are enough for a pod with 50,000 keys.
-var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
+var turnsPerSlot = [urgencyCount]int{proposalUrgency: 32, selectionUrgency: 2048, voteUrgency: 4096}
 
 // holdPerSlot keeps a busy pod from starving requests of the lowest urgency. Those requests are held back while blocks and
 // votes are being signed, but for no more than holdPerSlot in total per slot. The value is below one second, because the pod's
 // signer proxy tries other nodes after waiting that long.
 const holdPerSlot = 900 * time.Millisecond
 
-// laterWithin limits how long a request of the lowest urgency waits for a processor.
-const laterWithin = time.Minute
+// maxLowestUrgencyWait limits how long a request of the lowest urgency waits for a processor.
+const maxLowestUrgencyWait = time.Minute
 
 // bulk returns 1 if requests of this urgency are bulk work, and 0 otherwise. Bulk work is the messages that validator clients
-// request by the thousand. [turns] uses the result to count and limit the bulk requests that run at the same time.
+// request by the thousand. [scheduler] uses the result to count and limit the bulk requests that run at the same time.
 func (u urgency) bulk() int {
-	if u == selection || u == later {
+	if u == selectionUrgency || u == lowestUrgency {
 		return 1
 	}
 	return 0
@@ -278,15 +278,15 @@ func urgencyOf(m *message.Message, presentSlot uint64) urgency {
 	switch m.Type {
 	case message.TypeBlock, message.TypeBlockV2, message.TypeRandaoReveal, message.TypeExecutionPayloadEnvelope,
 		message.TypeBuilderRequestAuth:
-		return proposal
+		return proposalUrgency
 	case message.TypeAggregationSlot, message.TypeSyncCommitteeSelectionProof:
 		if m.Slot > presentSlot {
-			return later
+			return lowestUrgency
 		}
-		return selection
+		return selectionUrgency
 	case message.TypeValidatorRegistration, message.TypeProposerPreferences:
-		return later
+		return lowestUrgency
 	default:
-		return vote
+		return voteUrgency
 	}
 }

@@ -29,10 +29,10 @@ type Share struct {
 	SlotsPerEpoch  int64                 `json:"slotsPerEpoch"`
 }
 
-// answer caches the leader's latest choice of keys for a pod.
-type answer struct {
+// keyChoice caches the leader's latest choice of keys for a pod.
+type keyChoice struct {
 	at     time.Time
-	table  *table
+	table  *assignmentTable
 	member *fsmpb.PoolPod
 
 	keys    []validator.PublicKey
@@ -52,7 +52,7 @@ type answer struct {
 type lendable struct {
 	key   []byte
 	at    time.Time
-	table *table
+	table *assignmentTable
 }
 
 func (s *Shares) shareOf(pool *fsmpb.Pool) Share {
@@ -72,8 +72,8 @@ func (s *Shares) withoutKeys(pool *fsmpb.Pool, reason string) Share {
 	return share
 }
 
-// allocated answers the report of a pod that has a fixed allocation of keys instead of being in a shared pool.
-func (s *Shares) allocated(view *fsm.View, r *Report) (Share, error) {
+// fixedShare answers the report of a pod that has a fixed allocation of keys instead of being in a shared pool.
+func (s *Shares) fixedShare(view *fsm.View, r *Report) (Share, error) {
 	a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName())
 	if a.GetPod().GetUid() != r.Pod.GetUid() || !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
 		return Share{}, &fsm.Refusal{Code: fsm.NotHolder, Detail: fmt.Sprintf("the pod with UID %s has no keys with the remote signer: "+
@@ -112,10 +112,10 @@ func versionOf(keys []validator.PublicKey) string {
 // proxy sends its report to another node too.
 const turnWait = 500 * time.Millisecond
 
-// answer returns the pod's share. Choosing its keys takes time in proportion to their number, so that waits behind all duties.
+// shareFor returns the pod's share. Choosing its keys takes time in proportion to their number, so that waits behind all duties.
 // If its turn does not come, the pod keeps its keys until a later report.
-func (t *tracker) answer(ctx context.Context, pool *fsmpb.Pool, r *Report) Share {
-	share, needsTurn := t.tryAnswer(pool, r, false)
+func (t *podTracker) shareFor(ctx context.Context, pool *fsmpb.Pool, r *Report) Share {
+	share, needsTurn := t.tryShareFor(pool, r, false)
 	if !needsTurn {
 		return share
 	}
@@ -126,14 +126,14 @@ func (t *tracker) answer(ctx context.Context, pool *fsmpb.Pool, r *Report) Share
 		return share
 	}
 	defer leave()
-	share, _ = t.tryAnswer(pool, r, true)
+	share, _ = t.tryShareFor(pool, r, true)
 	return share
 }
 
-func (t *tracker) tryAnswer(pool *fsmpb.Pool, r *Report, hasTurn bool) (share Share, needsTurn bool) {
+func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (share Share, needsTurn bool) {
 	view := t.session.View()
 	m := view.PoolPod(r.Pod)
-	table := t.recent()[pool.GetId()]
+	table := t.recentTables()[pool.GetId()]
 	if m == nil {
 		return t.withoutKeys(pool, "the pod has left the pool"), false
 	}
@@ -150,29 +150,29 @@ func (t *tracker) tryAnswer(pool *fsmpb.Pool, r *Report, hasTurn bool) (share Sh
 	// Leave the pod's keys unchanged while its validator client is down. After a leader change, also wait until the pod has
 	// reported which keys it has loaded.
 	known := p.live && !p.inherited
-	stale := known && t.mustDecide(view, table, m, p, now)
-	needsTurn = stale && table.reflects(m)
+	stale := known && t.isChoiceStale(view, table, m, p, now)
+	needsTurn = stale && table.isCurrentFor(m)
 	if needsTurn && hasTurn {
-		p.answer = t.decide(view, table, m, p, now)
+		p.choice = t.chooseKeys(view, table, m, p, now)
 		stale = false
 	}
 	if known && !stale {
-		share.ShareVersion = p.answer.version
-		share.Covered = p.answer.covered
+		share.ShareVersion = p.choice.version
+		share.Covered = p.choice.covered
 	}
 	if share.ShareVersion != r.ShareVersion {
-		share.Keys = p.answer.keys
+		share.Keys = p.choice.keys
 	}
 	share.Reason = t.whyNotReady(view, table, m, p, r.Group)
 	share.Ready = share.Reason == ""
 	return share, needsTurn
 }
 
-// mustDecide reports whether the cached choice of keys for a pod (p.answer) is stale. It is stale as soon as the pool's
+// isChoiceStale reports whether the cached choice of keys for a pod (p.choice) is stale. It is stale as soon as the pool's
 // assignment table or the pod's record changes. It also expires after one slot if the pod has keys beyond its regular ones,
 // or may need to borrow a key.
-func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, now time.Time) bool {
-	a := &p.answer
+func (t *podTracker) isChoiceStale(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) bool {
+	a := &p.choice
 	if a.table != table || a.member != m {
 		return true
 	}
@@ -185,9 +185,9 @@ func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *
 	return p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
 }
 
-// decide chooses the keys that a pod's client should load. See "The keys of a pod" in the package comment.
-func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, now time.Time) answer {
-	id := idOf(m.GetPod())
+// chooseKeys chooses the keys that a pod's client should load. See "The keys of a pod" in the package comment.
+func (t *podTracker) chooseKeys(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) keyChoice {
+	id := podIDOf(m.GetPod())
 	share := table.shares[id]
 	keys := make(map[validator.PublicKey]bool, len(share))
 	for _, key := range share[:table.ownCount[id]] {
@@ -199,20 +199,20 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 			keys[validator.PublicKey(lent)] = true
 		}
 	}
-	h := t.handover(view, table, m, now)
-	a := answer{at: now, table: table, member: m, covered: true}
+	h := t.newHandover(view, table, m, now)
+	a := keyChoice{at: now, table: table, member: m, covered: true}
 	for key, k := range p.keys {
-		if k.given && !keys[key] && (table.gives(id, key) || h.mustKeep(key, k)) {
+		if k.assigned && !keys[key] && (table.assigns(id, key) || h.mustKeep(key, k)) {
 			keys[key] = true
 			a.covered = false
 		}
 	}
 	for _, key := range share[table.ownCount[id]:] {
-		if len(keys) < limitOf(m) {
+		if len(keys) < maxKeysOf(m) {
 			keys[validator.PublicKey(key)] = true
 		}
 	}
-	p.give(keys, h.epoch, t.firstProposalEpoch(now))
+	p.assign(keys, h.epoch, t.firstProposalEpoch(now))
 	a.keys = slices.AppendSeq(make([]validator.PublicKey, 0, len(keys)), maps.Keys(keys))
 	a.version = versionOf(a.keys)
 	a.onlyOwn = len(keys) == table.ownCount[id] && len(share) == table.ownCount[id]
@@ -221,15 +221,15 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 
 // keyToLend returns the key of an active validator in the pool, or nil if there is none. A pod counts as working only after
 // it has attested, so a pod without an active key of its own borrows this key.
-func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.Time) []byte {
+func (t *podTracker) keyToLend(view *fsm.View, pool uint32, table *assignmentTable, now time.Time) []byte {
 	l := t.lendable[pool]
 	if table == nil {
 		return l.key
 	}
 	pause := scanPause(len(table.keys))
 	// A search in vain reads all keys. It is repeated rarely, until a pod's attestation shows that a key is active.
-	if l.key == nil && !t.worked[poolEpoch{pool, t.epochAt(now)}] {
-		pause *= restingPauses
+	if l.key == nil && !t.attestedEpochs[poolEpoch{pool, t.epochAt(now)}] {
+		pause *= stableCacheFactor
 	}
 	age := now.Sub(l.at)
 	if age >= pause && (l.table != table || age >= t.slot) {
@@ -239,7 +239,7 @@ func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.
 }
 
 // whyNotReady returns why the pod should fail its Kubernetes readiness probe, or "" if it is ready.
-func (t *tracker) whyNotReady(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, group string) string {
+func (t *podTracker) whyNotReady(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, group string) string {
 	switch {
 	case !p.live:
 		return "the validator client does not answer"
@@ -255,7 +255,7 @@ func (t *tracker) whyNotReady(view *fsm.View, table *table, m *fsmpb.PoolPod, p 
 		return ""
 	case t.keyToLend(view, m.GetPool(), table, t.cfg.Now()) != nil:
 		return "the validator client has not attested yet; that can take two epochs"
-	case p.inherited, p.answer.table == nil, !p.hasLoadedAnswer():
+	case p.inherited, p.choice.table == nil, !p.hasLoadedChoice():
 		return "the validator client has not loaded its keys yet"
 	}
 	return ""

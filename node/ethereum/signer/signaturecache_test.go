@@ -17,7 +17,7 @@ func messageFor(kind message.Type, slot uint64) *message.Message {
 
 func TestRepeatsKeepTwoSelectionProofsAndARegistration(t *testing.T) {
 	t.Parallel()
-	r := newRepeats(Chain{SlotsPerEpoch: 32})
+	r := newSignatureCache(Chain{SlotsPerEpoch: 32})
 	cases := []struct {
 		message *message.Message
 		kept    bool
@@ -56,9 +56,9 @@ func TestARepeatedSelectionProofIsCheckedButNeedsNoProcessor(t *testing.T) {
 	first, err := c.Sign(t.Context(), by, key, proof)
 	require.NoError(t, err)
 
-	c.turns.mu.Lock()
-	c.turns.free = 0
-	c.turns.mu.Unlock()
+	c.scheduler.mu.Lock()
+	c.scheduler.freeProcessors = 0
+	c.scheduler.mu.Unlock()
 	again, err := c.Sign(t.Context(), by, key, proof)
 	require.NoError(t, err)
 	require.Equal(t, first, again)

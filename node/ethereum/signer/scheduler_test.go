@@ -18,16 +18,16 @@ import (
 func TestPodsTakeTurns(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
-		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0)
+		turns := newScheduler()
+		turns.freeProcessors = 1
+		leave, err := turns.acquire(t.Context(), "first", voteUrgency, 0)
 		require.NoError(t, err)
 		order := make(chan string, 100)
 		for i := range 50 {
-			go sign(t, turns, order, "flood", vote, i)
+			go sign(t, turns, order, "flood", voteUrgency, i)
 			synctest.Wait()
 		}
-		go sign(t, turns, order, "other", vote, 0)
+		go sign(t, turns, order, "other", voteUrgency, 0)
 		synctest.Wait()
 		leave()
 		synctest.Wait()
@@ -37,14 +37,14 @@ func TestPodsTakeTurns(t *testing.T) {
 			list = append(list, <-order)
 		}
 		require.Less(t, slices.Index(list, "other 0"), 2, "%v", list)
-		require.Equal(t, 1, turns.free)
-		require.Empty(t, turns.queues[vote].pods)
+		require.Equal(t, 1, turns.freeProcessors)
+		require.Empty(t, turns.queues[voteUrgency].pods)
 	})
 }
 
-func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency, i int) {
+func sign(t *testing.T, turns *scheduler, order chan<- string, uid string, u urgency, i int) {
 	t.Helper()
-	leave, err := turns.enter(t.Context(), uid, u, 0)
+	leave, err := turns.acquire(t.Context(), uid, u, 0)
 	if err == nil {
 		order <- fmt.Sprint(uid, " ", i)
 		leave()
@@ -54,15 +54,15 @@ func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency
 func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
-		turns.free = 1
-		leave, err := turns.enter(t.Context(), "a", vote, 0)
+		turns := newScheduler()
+		turns.freeProcessors = 1
+		leave, err := turns.acquire(t.Context(), "a", voteUrgency, 0)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		for range 3 {
 			go func() {
-				_, err := turns.enter(ctx, "b", vote, 0)
+				_, err := turns.acquire(ctx, "b", voteUrgency, 0)
 				done <- err
 			}()
 		}
@@ -72,31 +72,31 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 			require.ErrorIs(t, <-done, context.Canceled)
 		}
 		leave()
-		require.Equal(t, 1, turns.free)
-		require.Empty(t, turns.queues[vote].pods)
+		require.Equal(t, 1, turns.freeProcessors)
+		require.Empty(t, turns.queues[voteUrgency].pods)
 	})
 }
 
 func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
-		turns.free = 1
-		leave, err := turns.enter(t.Context(), "first", vote, 0)
+		turns := newScheduler()
+		turns.freeProcessors = 1
+		leave, err := turns.acquire(t.Context(), "first", voteUrgency, 0)
 		require.NoError(t, err)
 		order := make(chan string, 100)
-		allowed := turnsPerSlot[proposal]
+		allowed := turnsPerSlot[proposalUrgency]
 		wait := func(uid string, u urgency, i int) {
 			go sign(t, turns, order, uid, u, i)
 			synctest.Wait()
 		}
-		wait("a", later, 0)
-		wait("a", vote, 1)
-		wait("b", selection, 2)
+		wait("a", lowestUrgency, 0)
+		wait("a", voteUrgency, 1)
+		wait("b", selectionUrgency, 2)
 		for i := range allowed + 2 {
-			wait("flood", proposal, i)
+			wait("flood", proposalUrgency, i)
 		}
-		wait("a", proposal, 3)
+		wait("a", proposalUrgency, 3)
 		leave()
 		synctest.Wait()
 		var list []string
@@ -111,13 +111,13 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 func TestBulkWorkLeavesAProcessor(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
-		turns.free = 2
-		turns.bulk = 1
-		leave, err := turns.enter(t.Context(), "a", later, 0)
+		turns := newScheduler()
+		turns.freeProcessors = 2
+		turns.freeBulkSlots = 1
+		leave, err := turns.acquire(t.Context(), "a", lowestUrgency, 0)
 		require.NoError(t, err)
 		order := make(chan string, 3)
-		for i, u := range []urgency{later, selection, vote} {
+		for i, u := range []urgency{lowestUrgency, selectionUrgency, voteUrgency} {
 			go sign(t, turns, order, "a", u, i)
 			synctest.Wait()
 		}
@@ -125,15 +125,15 @@ func TestBulkWorkLeavesAProcessor(t *testing.T) {
 		leave()
 		require.Equal(t, []string{"a 1", "a 0"}, []string{<-order, <-order})
 		synctest.Wait()
-		require.Equal(t, []int{2, 1}, []int{turns.free, turns.bulk})
+		require.Equal(t, []int{2, 1}, []int{turns.freeProcessors, turns.freeBulkSlots})
 	})
 }
 
 // waitFor returns how long a request waits for its turn.
-func waitFor(t *testing.T, turns *turns, u urgency, slot uint64) time.Duration {
+func waitFor(t *testing.T, turns *scheduler, u urgency, slot uint64) time.Duration {
 	t.Helper()
 	began := time.Now()
-	leave, err := turns.enter(t.Context(), "a", u, slot)
+	leave, err := turns.acquire(t.Context(), "a", u, slot)
 	require.NoError(t, err)
 	leave()
 	return time.Since(began)
@@ -142,49 +142,49 @@ func waitFor(t *testing.T, turns *turns, u urgency, slot uint64) time.Duration {
 func TestDutiesHoldBackOnlyTheLowestUrgency(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
-		turns.free = 1
+		turns := newScheduler()
+		turns.freeProcessors = 1
 		for _, lasts := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond} {
-			turns.beginDuty(7)
-			time.AfterFunc(lasts, turns.endDuty)
+			turns.beginUrgent(7)
+			time.AfterFunc(lasts, turns.endUrgent)
 		}
-		for _, u := range []urgency{proposal, selection, vote} {
+		for _, u := range []urgency{proposalUrgency, selectionUrgency, voteUrgency} {
 			require.Zero(t, waitFor(t, turns, u, 7), u)
 		}
-		require.Equal(t, 30*time.Millisecond, waitFor(t, turns, later, 7))
+		require.Equal(t, 30*time.Millisecond, waitFor(t, turns, lowestUrgency, 7))
 	})
 }
 
 func TestDutiesCannotStarveTheLowestUrgency(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		turns := newTurns()
+		turns := newScheduler()
 		for slot := range uint64(3) {
 			var held time.Duration
 			for range 10 {
-				turns.beginDuty(slot)
+				turns.beginUrgent(slot)
 				ended := make(chan struct{})
 				time.AfterFunc(400*time.Millisecond, func() {
-					turns.endDuty()
+					turns.endUrgent()
 					close(ended)
 				})
-				held += waitFor(t, turns, later, slot)
+				held += waitFor(t, turns, lowestUrgency, slot)
 				<-ended
 			}
 			require.Equal(t, holdPerSlot, held, "slot %d", slot)
 		}
-		turns.beginDuty(3) // This duty hangs.
-		require.Equal(t, holdPerSlot, waitFor(t, turns, later, 3))
-		require.Zero(t, waitFor(t, turns, later, 4))
+		turns.beginUrgent(3) // This duty hangs.
+		require.Equal(t, holdPerSlot, waitFor(t, turns, lowestUrgency, 3))
+		require.Zero(t, waitFor(t, turns, lowestUrgency, 4))
 	})
 }
 
 func TestUrgencyOfMessages(t *testing.T) {
 	t.Parallel()
 	for m, want := range map[message.Message]urgency{
-		{Type: message.TypeBlockV2, Slot: 7}: proposal, {Type: message.TypeRandaoReveal}: proposal,
-		{Type: message.TypeAggregationSlot, Slot: 7}: selection, {Type: message.TypeAggregationSlot, Slot: 8}: later,
-		{Type: message.TypeAttestation, Slot: 8}: vote, {Type: message.TypeValidatorRegistration}: later,
+		{Type: message.TypeBlockV2, Slot: 7}: proposalUrgency, {Type: message.TypeRandaoReveal}: proposalUrgency,
+		{Type: message.TypeAggregationSlot, Slot: 7}: selectionUrgency, {Type: message.TypeAggregationSlot, Slot: 8}: lowestUrgency,
+		{Type: message.TypeAttestation, Slot: 8}: voteUrgency, {Type: message.TypeValidatorRegistration}: lowestUrgency,
 	} {
 		require.Equal(t, want, urgencyOf(&m, 7), m)
 	}

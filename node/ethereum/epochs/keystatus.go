@@ -19,28 +19,29 @@ const (
 	knownDuty
 )
 
-// standing is what the state says about a key at the boundary between two epochs.
-type standing struct {
+// keyStatus is what the state says about a key at the boundary between two epochs.
+type keyStatus struct {
 	// row is nil unless a pod or a shared pool has the key at the remote signer.
 	row      *row
 	duty     duty
 	isPaused bool
-	// blamed is the count of row to which the key was added for the epoch that has just ended.
-	blamed blame
+	// countedAs is the count of row to which the key was added for the epoch that has just ended.
+	countedAs counterKind
 }
 
-type blame uint8
+// counterKind names the field of [counts] to which a key without a signature was added.
+type counterKind uint8
 
 const (
-	notBlamed blame = iota
+	notCounted counterKind = iota
 	asUnsure
 	asMissed
 	asPaused
 )
 
-func (c *counts) add(b blame, n int32) {
+func (c *counts) add(b counterKind, n int32) {
 	switch b {
-	case notBlamed:
+	case notCounted:
 	case asUnsure:
 		c.unsure += n
 	case asMissed:
@@ -56,11 +57,11 @@ func (l *Ledger) advance(epoch int64) {
 	if epoch <= l.current {
 		return
 	}
-	standings := l.callRoll()
+	statuses := l.readKeyStatuses()
 	l.current = max(l.current, epoch-Kept-1)
 	for l.current < epoch {
 		for i := range l.keys {
-			l.keys[i].endEpoch(l.current, standings[i])
+			l.keys[i].endEpoch(l.current, statuses[i])
 		}
 		l.beginEpoch()
 	}
@@ -70,9 +71,9 @@ func (l *Ledger) advance(epoch int64) {
 func (l *Ledger) beginEpoch() {
 	l.current++
 	next := bit(l.current)
-	l.whole &^= next
-	if l.current >= l.wholeFrom {
-		l.whole |= next
+	l.completeEpochs &^= next
+	if l.current >= l.completeFrom {
+		l.completeEpochs |= next
 	}
 	for i := range l.keys {
 		k := &l.keys[i]
@@ -82,21 +83,21 @@ func (l *Ledger) beginEpoch() {
 		k.proposed &^= next
 	}
 	for _, r := range l.rows {
-		r.counts[place(l.current)] = counts{}
+		r.counts[ringIndex(l.current)] = counts{}
 	}
-	early := l.early
-	l.early = nil
+	early := l.nextEpochSignatures
+	l.nextEpochSignatures = nil
 	for _, s := range early {
 		l.add(s)
 	}
 }
 
-// endEpoch judges the key by its standings at the start and at the end of an epoch.
-func (k *key) endEpoch(epoch int64, end standing) {
-	start := k.standing
-	k.standing = end
+// endEpoch judges the key by its status at the start and at the end of an epoch.
+func (k *keyRecord) endEpoch(epoch int64, end keyStatus) {
+	start := k.keyStatus
+	k.keyStatus = end
 	isPaused := start.isPaused || end.isPaused
-	verdict := notBlamed
+	verdict := notCounted
 	switch {
 	case k.signed.has(epoch), end.duty == noDuty:
 	case start.duty != knownDuty, end.duty != knownDuty:
@@ -110,36 +111,36 @@ func (k *key) endEpoch(epoch int64, end standing) {
 	if isPaused {
 		k.paused |= bit(epoch)
 	}
-	if verdict != notBlamed && start.row != end.row {
+	if verdict != notCounted && start.row != end.row {
 		// The ledger does not know which of the two had the key in its slot.
 		verdict = asUnsure
 		if start.row != nil {
-			start.row.counts[place(epoch)].unsure++
+			start.row.counts[ringIndex(epoch)].unsure++
 		}
 	}
 	if end.row == nil {
 		return
 	}
-	c := &end.row.counts[place(epoch)]
+	c := &end.row.counts[ringIndex(epoch)]
 	c.keys++
 	if isPaused {
 		c.stopped++
 	}
 	c.add(verdict, 1)
-	k.blamed = verdict
+	k.countedAs = verdict
 }
 
-// withdrawVerdict corrects the epoch that has just ended, for a signature that came late.
-func (k *key) withdrawVerdict(epoch int64) {
+// undoCount corrects the epoch that has just ended, for a signature that came late.
+func (k *keyRecord) undoCount(epoch int64) {
 	k.missed &^= bit(epoch)
 	if k.row != nil {
-		k.row.counts[place(epoch)].add(k.blamed, -1)
+		k.row.counts[ringIndex(epoch)].add(k.countedAs, -1)
 	}
 }
 
-// callRoll returns the standing of each element of l.keys.
-func (l *Ledger) callRoll() []standing {
-	standings := make([]standing, 0, len(l.keys))
+// readKeyStatuses returns the status of each element of l.keys.
+func (l *Ledger) readKeyStatuses() []keyStatus {
+	statuses := make([]keyStatus, 0, len(l.keys))
 	places := make(map[placeID]keyPlace)
 	for k := range l.view.Keys(nil) {
 		id := placeID{
@@ -155,12 +156,12 @@ func (l *Ledger) callRoll() []standing {
 			continue
 		}
 		l.key(k.GetOrdinal())
-		standings = append(standings, make([]standing, len(l.keys)-len(standings))...)
-		standings[k.GetOrdinal()] = standing{
+		statuses = append(statuses, make([]keyStatus, len(l.keys)-len(statuses))...)
+		statuses[k.GetOrdinal()] = keyStatus{
 			row: p.row, duty: l.dutyOf(k), isPaused: p.isPaused || k.GetPaused(),
 		}
 	}
-	return append(standings, make([]standing, len(l.keys)-len(standings))...)
+	return append(statuses, make([]keyStatus, len(l.keys)-len(statuses))...)
 }
 
 // placeID is equal for keys that have the same [keyPlace].
