@@ -25,11 +25,11 @@ const (
 // AccountName returns the name of the service account of the user that row belongs to. It changes with the user's generation.
 func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
 	user := cloudOf(view, row).GetUser()
-	unique := owner(view, row).ObjectName(kindUser, user)
+	unique := ownerOf(view, row).ObjectName(kindUser, user)
 	if !view.AccountNamesUser(row.GetGeneration()) {
 		return unique
 	}
-	return readable(user, maxReadableUser) + "." + unique
+	return toDNSSubdomain(user, maxReadableUser) + "." + unique
 }
 
 // memberAccountName returns the name of a person's account in a team. A new address is a new account, so that the name stays true.
@@ -41,13 +41,13 @@ func memberAccountName(user, team string, p Person) string {
 		who = strings.ReplaceAll(email, "@", "-at-")
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", p.Subject, email))
-	return fmt.Sprintf("%s.%s.%x.%s", readable(user, maxReadableUser), readable(who, maxReadablePerson), sum[:8], team)
+	return fmt.Sprintf("%s.%s.%x.%s", toDNSSubdomain(user, maxReadableUser), toDNSSubdomain(who, maxReadablePerson), sum[:8], team)
 }
 
 var separators = regexp.MustCompile(`[^a-z0-9]+`)
 
-// readable turns a text into a DNS subdomain of at most this length.
-func readable(text string, length int) string {
+// toDNSSubdomain turns a text into a DNS subdomain of at most this length.
+func toDNSSubdomain(text string, length int) string {
 	name := separators.ReplaceAllStringFunc(strings.ToLower(text), func(found string) string {
 		if found == "." {
 			return found

@@ -19,20 +19,20 @@ const maxObjectDelay = 10 * time.Second
 
 // apply creates or updates the objects that a cloud should have in the cluster (its plan), and deletes those left over from
 // earlier plans. It then records the success in the replicated state.
-func (t *task) apply(ctx context.Context, c *connection) error {
+func (t *cloudTask) apply(ctx context.Context, c *clusterConnection) error {
 	view, row, cloud, ok := t.current()
 	drifted := t.worker.hasDrifted(row)
 	upToDate := !drifted && !wantsObjects(row, cloud)
 	if !ok || !fsm.IsUp(cloud) || row.GetRemoving() || upToDate {
 		return nil
 	}
-	accounts := newRoster(view, row, t.worker.cfg.Now())
-	members, err := c.readMembers(ctx, accounts, owner(view, row))
+	accounts := newAccountRoster(view, row, t.worker.cfg.Now())
+	members, err := c.readMembers(ctx, accounts, ownerOf(view, row))
 	if err != nil {
 		return err
 	}
 	t.worker.countMembers(row, accounts)
-	list, err := policyObjects(owner(view, row), cloud, accounts)
+	list, err := policyObjects(ownerOf(view, row), cloud, accounts)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	if failpoint.Enabled {
 		failpoint.Reach(PointObjectsApplied)
 	}
-	o := newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.otherReason())
+	o := newObservation(row, fsmpb.CertificateObservation_KIND_APPLIED, t.siblingReason())
 	o.Revision = cloud.GetPlan().GetRevision()
 	o.Remarks = t.worker.remarks(ctx, c, view, row, t.namespace)
 	if err := t.recordResult(ctx, o); err != nil {
@@ -68,27 +68,27 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 
 // applyAll makes the objects in the cluster match the plan. It withdraws old access before it does anything else, so that a
 // failure in another step cannot leave that access in place. This matters when a key was rotated because it leaked.
-func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *roster) error {
+func (t *cloudTask) applyAll(ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *accountRoster) error {
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
 	// later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
-	left := t.newLeavers(ctx, c, accounts)
+	left := t.newObsoleteAccounts(ctx, c, accounts)
 	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first time, because it has none
 	// yet. A deleted cloud of the same name may have left objects behind, but the drift check finds those.
 	if _, row, _, _ := t.current(); len(cloud.GetActions()) <= 1 && row.GetApplied() == 0 {
-		return t.grant(ctx, c, list, cloud, left)
+		return t.applyNamespaceAndObjects(ctx, c, list, cloud, left)
 	}
 	remaining, err := t.withdraw(ctx, c, list, cloud, left)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return joinErrors([]error{t.grant(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list)})
+	return joinErrors([]error{t.applyNamespaceAndObjects(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list)})
 }
 
-// grant applies the namespace and the objects.
-func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, left *leavers) error {
+// applyNamespaceAndObjects applies the namespace and the objects.
+func (t *cloudTask) applyNamespaceAndObjects(ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts) error {
 	t.waitForCertificates(ctx)
-	release, err := acquire(ctx, t.worker.objects)
+	release, err := acquire(ctx, t.worker.applySlots)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 // waitForCertificates delays the task until certificates have been issued, because users are waiting for those. It waits for
 // the certificate of this cloud, and then for all other certificates that are about to be issued in the cluster. It returns
 // no later than maxObjectDelay after the task began.
-func (t *task) waitForCertificates(ctx context.Context) {
+func (t *cloudTask) waitForCertificates(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, t.began.Add(maxObjectDelay))
 	defer cancel()
 	for ctx.Err() == nil {
@@ -127,10 +127,10 @@ func (t *task) waitForCertificates(ctx context.Context) {
 
 // applyObject applies one object. A slow task reports a failure at once, because a webhook that hangs can make the attempt
 // last minutes.
-func (t *task) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud, left *leavers) error {
+func (t *cloudTask) applyObject(ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts) error {
 	err := p.apply(ctx, c)
 	if err != nil {
-		err = c.settleFailedApply(ctx, p, left, err)
+		err = c.handleFailedApply(ctx, p, left, err)
 	}
 	err = explainApply(p, cloud, err)
 	if err != nil && ctx.Err() == nil && time.Since(t.began) > reportPause {

@@ -46,21 +46,21 @@ func (l credential) issuer() string {
 type loginResults struct {
 	// accepted has the issuers whose last credential was accepted.
 	accepted sync.Map
-	// seesCertificates is set once the registered address has accepted a user's certificate.
-	seesCertificates atomic.Bool
+	// acceptsCertificates is set once the registered address has accepted a user's certificate.
+	acceptsCertificates atomic.Bool
 	// endpointProblem says why the users' endpoint could not be reached.
 	endpointProblem atomic.Pointer[string]
 	// failure is nil before the first login. Then it has CodeLoginFailed or no code, depending on the last login.
 	failure atomic.Pointer[reason]
 }
 
-func (c *connection) hasAccepted(issuer string) bool {
+func (c *clusterConnection) hasAccepted(issuer string) bool {
 	_, accepted := c.logins.accepted.Load(issuer)
 	return accepted
 }
 
 // loginFailure returns a reason with CodeLoginFailed if the last login was neither accepted nor refused at the users' address.
-func (c *connection) loginFailure() reason {
+func (c *clusterConnection) loginFailure() reason {
 	if why := c.logins.failure.Load(); why != nil {
 		return *why
 	}
@@ -68,13 +68,13 @@ func (c *connection) loginFailure() reason {
 }
 
 // authenticate logs in as a user would, and remembers the result. The error wraps errNotAuthenticated if the credential is useless.
-// Without an error the credential may be stored, but the cluster is ready only if there is no [connection.loginFailure] either.
-func (c *connection) authenticate(ctx context.Context, l credential) error {
-	failure, err := c.authenticateAsUsersDo(ctx, l)
+// Without an error the credential may be stored, but the cluster is ready only if there is no [clusterConnection.loginFailure] either.
+func (c *clusterConnection) authenticate(ctx context.Context, l credential) error {
+	failure, err := c.authenticateAtUserEndpoint(ctx, l)
 	if ctx.Err() != nil {
 		return fmt.Errorf("test login: %w", ctx.Err())
 	}
-	if !isVerdict(err) {
+	if !isAcceptedOrRefused(err) {
 		failure = cmp.Or(failure, loginFailedAt(c.cluster.Server, err))
 		err = &reasonError{failure, err}
 	}
@@ -87,19 +87,19 @@ func (c *connection) authenticate(ctx context.Context, l credential) error {
 	return nil
 }
 
-// authenticateAsUsersDo tries the address in users' kubeconfigs. Without a verdict from there, the registered address checks the
+// authenticateAtUserEndpoint tries the address in users' kubeconfigs. Without a verdict from there, the registered address checks the
 // credential, so that certificates are still renewed if the name leads the leader to another server than users. That never makes
 // up for a bad answer, which is returned as endpointFailure.
 //
 // A refusal at the registered address counts only if other certificates are accepted, because it may be a gateway that users do
 // not pass.
-func (c *connection) authenticateAsUsersDo(ctx context.Context, l credential) (endpointFailure reason, err error) {
+func (c *clusterConnection) authenticateAtUserEndpoint(ctx context.Context, l credential) (endpointFailure reason, err error) {
 	if c.userEndpoint == "" {
 		return reason{}, c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
 	}
 	err = c.authenticateAt(ctx, c.userEndpoint, endpointTimeout, l)
 	switch {
-	case isVerdict(err):
+	case isAcceptedOrRefused(err):
 		return reason{}, err
 	case hasNoRoute(c.userEndpoint, err):
 		c.logins.endpointProblem.Store(new(explain(err).detail))
@@ -108,16 +108,16 @@ func (c *connection) authenticateAsUsersDo(ctx context.Context, l credential) (e
 	}
 	err = c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
 	if err == nil && l.token == "" {
-		c.logins.seesCertificates.Store(true)
+		c.logins.acceptsCertificates.Store(true)
 	}
-	if errors.Is(err, errNotAuthenticated) && !c.logins.seesCertificates.Load() {
+	if errors.Is(err, errNotAuthenticated) && !c.logins.acceptsCertificates.Load() {
 		return endpointFailure, nil
 	}
 	return endpointFailure, err
 }
 
-// isVerdict reports whether a login was accepted or refused.
-func isVerdict(err error) bool { return err == nil || errors.Is(err, errNotAuthenticated) }
+// isAcceptedOrRefused reports whether a login was accepted or refused.
+func isAcceptedOrRefused(err error) bool { return err == nil || errors.Is(err, errNotAuthenticated) }
 
 // hasNoRoute reports whether an address could not be reached at all. A failed request for another URL follows a redirect, which
 // is an answer.
@@ -142,13 +142,13 @@ func loginFailedAt(address string, err error) reason {
 	case errors.As(err, &request):
 		cause = explain(err).detail
 	}
-	return reason{CodeLoginFailed, shorten(fmt.Sprintf("the leader's test login at %s failed (%.300s): try a user's kubeconfig; "+
+	return reason{CodeLoginFailed, truncateDetail(fmt.Sprintf("the leader's test login at %s failed (%.300s): try a user's kubeconfig; "+
 		"if it fails too, repair that server, or change the address with keysteward clouds clusters update; "+
 		"if it works, make this address lead to the same server for the leader as for users", address, cause))}
 }
 
 // authenticateAt returns an error unless the server at an address recognizes the credential's user.
-func (c *connection) authenticateAt(ctx context.Context, address string, timeout time.Duration, l credential) error {
+func (c *clusterConnection) authenticateAt(ctx context.Context, address string, timeout time.Duration, l credential) error {
 	config, err := c.cluster.Config()
 	if err != nil {
 		return fmt.Errorf("test login: %w", err)
@@ -186,7 +186,7 @@ func (c *connection) authenticateAt(ctx context.Context, address string, timeout
 	return nil
 }
 
-func (c *connection) servesSelfReviews(ctx context.Context) bool {
+func (c *clusterConnection) servesSelfReviews(ctx context.Context) bool {
 	list, err := c.core.Read(ctx, "/apis/authentication.k8s.io/v1", "application/json")
 	return err == nil && strings.Contains(string(list), "selfsubjectreviews")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// pauseAfter returns the backoff after this many consecutive failures, counted from 1.
-func (c *Config) pauseAfter(failures int) time.Duration {
+// backoffAfter returns the backoff after this many consecutive failures, counted from 1.
+func (c *Config) backoffAfter(failures int) time.Duration {
 	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
 	return sleep.Jitter(backoff.After(failures))
 }

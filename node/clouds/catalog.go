@@ -42,24 +42,24 @@ func (c *Controller) Catalog(ctx context.Context, provider, cluster string, fres
 	return conn.catalog(ctx, fresh)
 }
 
-func (c *connection) catalog(ctx context.Context, fresh bool) *apiresources.Catalog {
-	if last := c.offered.last.Load(); !fresh && last != nil && time.Since(last.at) < catalogAge {
+func (c *clusterConnection) catalog(ctx context.Context, fresh bool) *apiresources.Catalog {
+	if last := c.catalogs.last.Load(); !fresh && last != nil && time.Since(last.at) < catalogAge {
 		return last.Catalog
 	}
 	select {
-	case <-c.offered.reading.DoChan("", func() (any, error) {
+	case <-c.catalogs.reading.DoChan("", func() (any, error) {
 		// All callers share this read, so it must not end with the context of one of them.
 		catalog, err := c.readCatalog(c.lifetime)
-		c.offered.last.Store(&datedCatalog{catalog, time.Now()})
+		c.catalogs.last.Store(&datedCatalog{catalog, time.Now()})
 		return nil, err
 	}):
-		return c.offered.last.Load().Catalog
+		return c.catalogs.last.Load().Catalog
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-func (c *connection) readCatalog(ctx context.Context) (*apiresources.Catalog, error) {
+func (c *clusterConnection) readCatalog(ctx context.Context) (*apiresources.Catalog, error) {
 	var responses [][]byte
 	for _, path := range []string{"/api", "/apis"} {
 		response, err := c.core.Read(ctx, path, apiresources.Accept)
@@ -87,25 +87,25 @@ func (c *connection) readCatalog(ctx context.Context) (*apiresources.Catalog, er
 
 // remarks returns notes for the operator about the parts of a cloud's plan that were applied but have no effect in the
 // cluster.
-func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
+func (w *clusterWorker) remarks(ctx context.Context, c *clusterConnection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
 	}
-	list := slices.Concat(w.fullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
+	list := slices.Concat(w.teamFullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
 	return list[:min(len(list), maxRemarks)]
 }
 
 // mismatches returns a note for each permission, quota and ClusterRole in a cloud's plan that matches nothing in the
 // cluster.
-func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
+func (c *clusterConnection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {
-		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return isNamespaceRemark(r) || isFullRemark(r) })
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return isNamespaceRemark(r) || isTeamFullRemark(r) })
 	}
 	var list []string
 	add := func(what string, found []apiresources.Mismatch) {
 		for _, m := range found {
-			list = append(list, shorten(what+m.Text))
+			list = append(list, truncateDetail(what+m.Text))
 		}
 	}
 	cloud := cloudOf(view, row)

@@ -201,7 +201,7 @@ func testWithdrawalDoesNotWait(t *testing.T, s *scene) {
 	s.requireMay(user, "c", s.namespace("c"))
 	w := must(d.worker(t.Context(), clusterKey{provider, clusterName(0)}))(t)
 	for range objectSlots {
-		w.objects <- struct{}{}
+		w.applySlots <- struct{}{}
 	}
 	for _, name := range []string{"secrets", "pods"} {
 		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, "c", name)}})

@@ -60,7 +60,7 @@ func (c *Controller) check(ctx context.Context, key clusterKey, mover *fsmpb.Cal
 
 func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
 	// The check opens a connection of its own, because the worker may be backing off after a failure.
-	c, err := w.open(ctx, w.registered())
+	c, err := w.openConnection(ctx, w.registration())
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 		return err
 	}
 	w.reconnectIfUnreachable()
-	err = w.checkUsable(ctx, c, r, w.registered().GetUserCredential())
+	err = w.checkUsable(ctx, c, r, w.registration().GetUserCredential())
 	if why := explain(err); why.code == CodeLoginRefused || why.code == CodeLoginFailed {
 		w.recordCheck(ctx, c, r.Version, why)
 	}
@@ -100,7 +100,7 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 
 // recordCheck records the health that the logins of a check have shown. The worker's own connection gets their result too,
 // because its older one would otherwise be recorded again.
-func (w directRoute) recordCheck(ctx context.Context, checked *connection, version string, why reason) {
+func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection, version string, why reason) {
 	if c, _ := w.connection(); c != nil {
 		c.logins.failure.Store(checked.logins.failure.Load())
 	}
@@ -108,7 +108,7 @@ func (w directRoute) recordCheck(ctx context.Context, checked *connection, versi
 }
 
 // checkUsable tests our permissions and the logins of users, and records nothing. before is what users have got in this cluster.
-func (w *worker) checkUsable(ctx context.Context, c *connection, r *Report, before fsmpb.UserCredential) (err error) {
+func (w *clusterWorker) checkUsable(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) (err error) {
 	r.Problems, err = c.missingRights(ctx, c.neededRights())
 	if err != nil || len(r.Problems) > 0 {
 		return err
@@ -131,7 +131,7 @@ func (w *worker) checkUsable(ctx context.Context, c *connection, r *Report, befo
 var errNotSigned = errors.New("the cluster does not sign client certificates")
 
 // checkCredential finds out whether users can log in to the cluster with certificates, or need service-account tokens.
-func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report, before fsmpb.UserCredential) error {
+func (w *clusterWorker) checkCredential(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) error {
 	err := w.tryCertificate(ctx, c)
 	switch {
 	case err == nil:
@@ -159,14 +159,14 @@ func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report, 
 
 // tryCertificate obtains a certificate for a test user who has no permissions, and logs in with it. If the leader stops in
 // between, the private key is lost, and a later drift check deletes the CSR.
-func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
+func (w *clusterWorker) tryCertificate(ctx context.Context, c *clusterConnection) error {
 	key, err := certificate.GenerateKey(certificate.ECDSAP256)
 	if err != nil {
 		return err
 	}
 	defer key.Zero()
 	view := w.session.View()
-	who := owner(view, nil)
+	who := ownerOf(view, nil)
 	wanted := certificate.Wanted{
 		Name: nextRequest(view, nil).GetName(), Owner: who, CommonName: who.CommonName(checkUser),
 		SPKI: key.SPKI(), ExpirationSeconds: certificate.MinExpirationSeconds,
@@ -187,7 +187,7 @@ func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 }
 
 // awaitSigner creates and approves a CSR, and returns its certificate.
-func (w *worker) awaitSigner(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
+func (w *clusterWorker) awaitSigner(ctx context.Context, c *clusterConnection, wanted certificate.Wanted) ([]byte, error) {
 	got, err := c.requests.Create(ctx, certificate.Object(wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
 	if err != nil {
 		return nil, fmt.Errorf("create CSR %s: %w", wanted.Name, err)

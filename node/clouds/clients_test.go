@@ -97,7 +97,7 @@ func (s *scene) holdings(k int) []string {
 	return list
 }
 
-func (s *scene) connection(k int) *connection {
+func (s *scene) connection(k int) *clusterConnection {
 	s.t.Helper()
 	text, err := s.secrets.Kubeconfig(s.t.Context(), s.View().KubernetesCluster(provider, clusterName(k)))
 	require.NoError(s.t, err)

@@ -37,7 +37,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 			"cluster registered twice": testClusterRegisteredTwice,
 			"another cluster":          testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards,
 			"team": testTeam, "member without a leader": testMemberOutlivesTheLeader, "suspension": testSuspension,
-			"suspension without a sweep": testSuspensionWithoutASweep,
+			"suspension without a sweep": testSuspensionByDriftCheck,
 			"leavers without a webhook":  testLeaversWhileBindingsFail, "leader dies over a leaver": testLeaderDiesOverALeaver,
 			"bindings hang": testBindingsHang, "surplus that can log in": testSurplusThatCanLogIn, "bindings first": testBindingsBeforeAccounts,
 			"another role":  testOtherRole,

@@ -45,9 +45,9 @@ type Config struct {
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.5 and 60 seconds.
 	RetryMin, RetryMax time.Duration
 
-	// wrap and dialOptions let tests intercept requests.
-	wrap        func(http.RoundTripper) http.RoundTripper
-	dialOptions []grpc.DialOption
+	// wrapTransport and dialOptions let tests intercept requests.
+	wrapTransport func(http.RoundTripper) http.RoundTripper
+	dialOptions   []grpc.DialOption
 }
 
 func (c Config) complete() (Config, error) {

@@ -29,27 +29,27 @@ import (
 const (
 	dialTimeout    = 5 * time.Second
 	requestTimeout = 15 * time.Second
-	// resync is how often waiting tasks check the cache, in case they have missed an event.
-	resync = time.Minute
+	// resyncEvery is how often waiting tasks check the cache, in case they have missed an event.
+	resyncEvery = time.Minute
 	// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
 	maxRetrySteps = 30
 )
 
-// connection is a client for one registered kubeconfig.
-type connection struct {
+// clusterConnection is a client for one registered kubeconfig.
+type clusterConnection struct {
 	requests *kubeclient.SigningRequests
 	core     *kubeclient.Core
 	rbac     *kubeclient.RBAC
 	metadata metadata.Interface
 	monitor  *monitor.Client // monitor is nil if CSRs are watched directly.
 
-	watched   *kubeclient.SigningRequests // watched has no timeout, because it is used for watches.
-	selector  string
-	csrs      *csrCache
-	transport http.RoundTripper
-	lifetime  context.Context
-	cluster   kubeconfig.Cluster
-	offered   catalogCache
+	csrWatches *kubeclient.SigningRequests // csrWatches has no timeout, because it is used for watches.
+	selector   string
+	csrs       *csrCache
+	transport  http.RoundTripper
+	lifetime   context.Context
+	cluster    kubeconfig.Cluster
+	catalogs   catalogCache
 
 	// userEndpoint is the address in users' kubeconfigs, if that is not the registered one.
 	userEndpoint string
@@ -58,7 +58,7 @@ type connection struct {
 
 // connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains secrets, so the caller
 // must clear it when connect returns.
-func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*connection, error) {
+func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*clusterConnection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
@@ -67,14 +67,14 @@ func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) ht
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
 	}
-	c := &connection{cluster: cluster, csrs: newCSRCache(), selector: ownedBy(clusterID)}
+	c := &clusterConnection{cluster: cluster, csrs: newCSRCache(), selector: ownerSelector(clusterID)}
 	setClientOptions(config)
 	if wrap != nil {
 		config.Wrap(wrap)
 	}
 	c.transport, err = rest.TransportFor(config)
 	if err == nil {
-		err = c.clients(config)
+		err = c.createClients(config)
 	}
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)
@@ -82,8 +82,8 @@ func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) ht
 	return c, nil
 }
 
-// ownedBy returns the label selector for the objects that this Keysteward cluster created.
-func ownedBy(clusterID string) string {
+// ownerSelector returns the label selector for the objects that this Keysteward cluster created.
+func ownerSelector(clusterID string) string {
 	return certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "=" + clusterID
 }
 
@@ -98,35 +98,35 @@ func setClientOptions(config *rest.Config) {
 	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 }
 
-func (c *connection) clients(config *rest.Config) error {
-	short := &http.Client{Transport: c.transport, Timeout: requestTimeout}
+func (c *clusterConnection) createClients(config *rest.Config) error {
+	timedClient := &http.Client{Transport: c.transport, Timeout: requestTimeout}
 	var err error
-	c.requests, err = kubeclient.NewSigningRequests(config, short)
+	c.requests, err = kubeclient.NewSigningRequests(config, timedClient)
 	if err != nil {
 		return err
 	}
-	c.watched, err = kubeclient.NewSigningRequests(config, &http.Client{Transport: c.transport})
+	c.csrWatches, err = kubeclient.NewSigningRequests(config, &http.Client{Transport: c.transport})
 	if err != nil {
 		return err
 	}
-	c.core, err = kubeclient.NewCore(config, short)
+	c.core, err = kubeclient.NewCore(config, timedClient)
 	if err != nil {
 		return err
 	}
-	c.rbac, err = kubeclient.NewRBAC(config, short)
+	c.rbac, err = kubeclient.NewRBAC(config, timedClient)
 	if err != nil {
 		return err
 	}
-	c.metadata, err = metadata.NewForConfigAndClient(metadata.ConfigFor(config), short)
+	c.metadata, err = metadata.NewForConfigAndClient(metadata.ConfigFor(config), timedClient)
 	return err
 }
 
 // close closes idle connections.
-func (c *connection) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
+func (c *clusterConnection) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
 
 // watch keeps the cache of our CSRs up to date until ctx ends. It calls report with the error of each failed attempt to list
 // or watch, and with nil when a watch has been established.
-func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration, report func(error)) {
+func (c *clusterConnection) watch(ctx context.Context, retryMin, retryMax time.Duration, report func(error)) {
 	reportUnlessEnded := func(err error) {
 		if ctx.Err() == nil {
 			report(err)
@@ -148,7 +148,7 @@ func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			o.LabelSelector = c.selector
-			w, err := c.watched.Watch(ctx, o)
+			w, err := c.csrWatches.Watch(ctx, o)
 			if !apierror.NoStreamingList(o, err) {
 				reportUnlessEnded(err)
 			}
@@ -157,7 +157,7 @@ func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration
 	}
 	quiet := klog.Logger{} // The zero Logger discards everything.
 	cache.NewReflectorWithOptions(lister, &certificates.CertificateSigningRequest{}, c.csrs, cache.ReflectorOptions{
-		Logger: &quiet, Name: "requests", ResyncPeriod: resync,
+		Logger: &quiet, Name: "requests", ResyncPeriod: resyncEvery,
 		Backoff: &wait.Backoff{Duration: retryMin, Cap: retryMax, Factor: 2, Jitter: 0.5, Steps: maxRetrySteps},
 	}).RunWithContext(klog.NewContext(ctx, quiet))
 }

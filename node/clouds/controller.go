@@ -28,7 +28,7 @@ type Controller struct {
 	metrics *metrics
 
 	mu      sync.Mutex
-	workers map[clusterKey]*worker // workers belong to the current leadership session.
+	workers map[clusterKey]*clusterWorker // workers belong to the current leadership session.
 }
 
 type clusterKey struct{ provider, name string }
@@ -46,7 +46,7 @@ func New(cfg Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Controller{cfg: cfg, log: cfg.Logger, workers: make(map[clusterKey]*worker)}
+	c := &Controller{cfg: cfg, log: cfg.Logger, workers: make(map[clusterKey]*clusterWorker)}
 	c.metrics, err = newMetrics(cfg.Metrics, c)
 	return c, err
 }
@@ -58,21 +58,21 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer owned.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &run{
-		controller: c, session: s, owned: &owned, observer: newObserver(s),
+	r := &controlLoop{
+		controller: c, session: s, goroutines: &owned, observer: newObserver(s),
 		keys: newKeyGenerator(c, s, &owned),
 	}
 	c.metrics.begin(s)
 	defer c.metrics.end()
-	for range proposers {
+	for range concurrentProposals {
 		owned.Go(func() { r.observer.run(ctx) })
 	}
 	for ctx.Err() == nil {
 		view := s.View()
 		changed := view.WatchClouds()
 		began := time.Now()
-		next := r.pass(ctx, view)
-		sleep.UnlessCalled(ctx, busyShare*time.Since(began), nil)
+		next := r.iterate(ctx, view)
+		sleep.UnlessCalled(ctx, throttleFactor*time.Since(began), nil)
 		until, stop := context.WithTimeout(ctx, next)
 		changed.Wait(until.Done())
 		stop()
@@ -83,31 +83,31 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// run holds the state of the controller during one leadership session.
-type run struct {
+// controlLoop holds the state of the controller during one leadership session.
+type controlLoop struct {
 	controller *Controller
 	session    Session
-	owned      *sync.WaitGroup
+	goroutines *sync.WaitGroup
 	observer   *observer
 	keys       *keyGenerator
 }
 
-// busyShare throttles the control loops. After each iteration, a loop sleeps busyShare times as long as the iteration took.
+// throttleFactor throttles the control loops. After each iteration, a loop sleeps throttleFactor times as long as the iteration took.
 // So a loop is busy for at most a tenth of the time, however many clouds there are.
-const busyShare = 9
+const throttleFactor = 9
 
 // These constants are the longest and the shortest time between two checks for certificates that need to be renewed.
 const (
-	renewCheckEvery = 5 * time.Second
-	renewSoonest    = 100 * time.Millisecond
+	renewCheckEvery    = 5 * time.Second
+	minRenewCheckPause = 100 * time.Millisecond
 )
 
-// pass is one iteration of the control loop. It starts to generate missing keys, makes sure that each registered cluster has
+// iterate is one iteration of the control loop. It starts to generate missing keys, makes sure that each registered cluster has
 // one worker, and wakes all workers. It returns the time until the next iteration.
-func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
-	r.keys.generateMissing(ctx, view)
-	due, next := r.renewals(view)
-	c := r.controller
+func (l *controlLoop) iterate(ctx context.Context, view *fsm.View) time.Duration {
+	l.keys.generateMissing(ctx, view)
+	due, next := l.dueRenewals(view)
+	c := l.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	registered := make(map[clusterKey]bool)
@@ -122,12 +122,12 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 			w = nil
 		}
 		if w == nil {
-			w = newWorker(r, key)
+			w = newClusterWorker(l, key)
 			w.route = w.routeIn(view)
 			c.workers[key] = w
 			ctx, cancel := context.WithCancel(ctx)
 			w.cancel = cancel
-			r.owned.Go(func() {
+			l.goroutines.Go(func() {
 				w.route.run(ctx)
 				c.metrics.up.DeleteLabelValues(key.provider, key.name)
 			})
@@ -143,10 +143,10 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 	return next
 }
 
-// renewals returns the certificates that must be renewed now, grouped by cluster, and how long to wait before checking
+// dueRenewals returns the certificates that must be renewed now, grouped by cluster, and how long to wait before checking
 // again.
-func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.Duration) {
-	now := r.controller.cfg.Now()
+func (l *controlLoop) dueRenewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.Duration) {
+	now := l.controller.cfg.Now()
 	due = make(map[clusterKey][]rowKey)
 	next = renewCheckEvery
 	for row := range view.Renewals() {
@@ -159,14 +159,14 @@ func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.D
 			continue
 		}
 		key := clusterOf(row)
-		due[key] = append(due[key], keyOf(row))
+		due[key] = append(due[key], rowKeyOf(row))
 	}
-	return due, max(next, renewSoonest)
+	return due, max(next, minRenewCheckPause)
 }
 
 // connection returns the connection to a cluster, so that an API request can use it. It waits until the first attempt to
 // connect has finished. If the cluster is known to be unreachable, it returns an error at once.
-func (c *Controller) connection(ctx context.Context, key clusterKey) (*connection, *fsm.View, error) {
+func (c *Controller) connection(ctx context.Context, key clusterKey) (*clusterConnection, *fsm.View, error) {
 	for {
 		w, err := c.worker(ctx, key)
 		if err != nil {
@@ -189,7 +189,7 @@ const pollEvery = 25 * time.Millisecond
 
 // worker returns the worker of a cluster. It waits if necessary, because a cluster that was just registered has no worker
 // yet.
-func (c *Controller) worker(ctx context.Context, key clusterKey) (*worker, error) {
+func (c *Controller) worker(ctx context.Context, key clusterKey) (*clusterWorker, error) {
 	for {
 		c.mu.Lock()
 		w := c.workers[key]

@@ -69,7 +69,7 @@ func counts(r *http.Request) bool {
 func (x *trap) before(in *fsmtest.Session) func(*Config) {
 	in.Before = func(*fsmpb.Command) bool { return x.step() }
 	return func(c *Config) {
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
 				if counts(r) && !x.step() {
 					return nil, errCut
@@ -84,7 +84,7 @@ func (x *trap) before(in *fsmtest.Session) func(*Config) {
 func (x *trap) after(in *fsmtest.Session) func(*Config) {
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 	return func(c *Config) {
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
 				answer, err := next.RoundTrip(r)
 				if counts(r) && !x.step() && err == nil {

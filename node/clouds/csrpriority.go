@@ -9,25 +9,25 @@ import (
 const priorityFor = time.Second
 
 // csrPriority puts a CSR before other work in its Kubernetes cluster. While it lasts, tasks put off creating other objects (see
-// [task.waitForCertificates]).
+// [cloudTask.waitForCertificates]).
 type csrPriority struct {
 	release func()
 	limit   *time.Timer
 }
 
 // prioritize begins a priority. Unless its countdown has begun by then, it ends after [maxObjectDelay].
-func (w *worker) prioritize() *csrPriority {
+func (w *clusterWorker) prioritize() *csrPriority {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.expected++
-	if w.expected == 1 {
+	w.expectedCertificates++
+	if w.expectedCertificates == 1 {
 		w.idle = make(chan struct{})
 	}
 	release := sync.OnceFunc(func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.expected--
-		if w.expected == 0 {
+		w.expectedCertificates--
+		if w.expectedCertificates == 0 {
 			close(w.idle)
 		}
 	})

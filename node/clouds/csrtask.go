@@ -33,7 +33,7 @@ import (
 
 // csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends
 // in any of them as soon as the CSR is issued, denied, failed, deleted or replaced (see
-// [csrTask.conclude]). If an earlier attempt has recorded the approval, the task skips csrApproved.
+// [csrTask.checkFinished]). If an earlier attempt has recorded the approval, the task skips csrApproved.
 // The last two states are alternatives.
 //
 // Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
@@ -43,7 +43,7 @@ const (
 	// csrRecorded means that the CSR's name is in the replicated state. The task creates and
 	// approves the CSR.
 	csrRecorded csrState = iota
-	// csrApproved means that only Kubernetes knows of the approval. After [approvedAfter], the task
+	// csrApproved means that only Kubernetes knows of the approval. After [recordApprovalAfter], the task
 	// records it.
 	csrApproved
 	// csrAwaited means that the approval is in the replicated state. After SilentAfter, the task
@@ -58,17 +58,17 @@ const (
 )
 
 const (
-	// approvedAfter is how long to wait for a certificate before recording in the replicated state
+	// recordApprovalAfter is how long to wait for a certificate before recording in the replicated state
 	// that its CSR is approved. If the certificate arrives sooner, that Raft command is not needed.
-	approvedAfter = 150 * time.Millisecond
-	// approvals is the maximum number of attempts to approve a CSR if the attempts fail with
+	recordApprovalAfter = 150 * time.Millisecond
+	// maxApprovalAttempts is the maximum number of attempts to approve a CSR if the attempts fail with
 	// conflicts.
-	approvals = 5
+	maxApprovalAttempts = 5
 )
 
-// certify gets a certificate signed: it records a CSR, then creates and approves it, and waits for
+// obtainCertificate gets a certificate signed: it records a CSR, then creates and approves it, and waits for
 // the result.
-func (t *task) certify(ctx context.Context, c *connection) error {
+func (t *cloudTask) obtainCertificate(ctx context.Context, c *clusterConnection) error {
 	for ctx.Err() == nil {
 		view, row, cloud, ok := t.current()
 		if !ok || !wantsCertificate(row, cloud, t.worker.cfg.Now()) {
@@ -78,9 +78,9 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 		switch row.GetState() {
 		case fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED,
 			fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
-			err = t.obtain(ctx, c, view, row, cloud)
+			err = t.runCSRTask(ctx, c, view, row, cloud)
 		default:
-			err = t.record(ctx, view, row)
+			err = t.recordCSRName(ctx, view, row)
 		}
 		if err != nil {
 			return err
@@ -89,9 +89,9 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 	return ctx.Err()
 }
 
-// record stores the name of the next CSR in the replicated state. This happens before the CSR is
+// recordCSRName stores the name of the next CSR in the replicated state. This happens before the CSR is
 // created in Kubernetes.
-func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
+func (t *cloudTask) recordCSRName(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
 		Caller: fsmpb.ControllerCaller(auditName),
 		Body: fsmpb.BodyOf(&fsmpb.RequestCertificates{
@@ -107,8 +107,8 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 // csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the
 // replicated state.
 type csrTask struct {
-	*task
-	c        *connection // c is nil if the cluster is reached through rsync.
+	*cloudTask
+	c        *clusterConnection // c is nil if the cluster is reached through rsync.
 	row      *fsmpb.Certificate
 	cloud    *fsmpb.LogicalCloud
 	wanted   certificate.Wanted
@@ -117,16 +117,16 @@ type csrTask struct {
 	priority *csrPriority
 }
 
-// obtain submits a CSR whose name is already in the replicated state. It then waits until the
+// runCSRTask submits a CSR whose name is already in the replicated state. It then waits until the
 // certificate is issued, or until the CSR fails or disappears.
-func (t *task) obtain(
+func (t *cloudTask) runCSRTask(
 	ctx context.Context,
-	c *connection,
+	c *clusterConnection,
 	view *fsm.View,
 	row *fsmpb.Certificate,
 	cloud *fsmpb.LogicalCloud,
 ) error {
-	if err := t.worker.unwatched(); err != nil {
+	if err := t.worker.watchProblem(); err != nil {
 		return err
 	}
 	priority := t.worker.prioritize()
@@ -134,14 +134,14 @@ func (t *task) obtain(
 	changed, stop := c.csrs.subscribe(row.GetRequestName())
 	defer stop()
 	r := &csrTask{
-		task:     t,
-		c:        c,
-		row:      row,
-		cloud:    cloud,
-		changed:  changed,
-		state:    csrRecorded,
-		priority: priority,
-		wanted:   wantedRequest(view, row, cloud),
+		cloudTask: t,
+		c:         c,
+		row:       row,
+		cloud:     cloud,
+		changed:   changed,
+		state:     csrRecorded,
+		priority:  priority,
+		wanted:    wantedRequest(view, row, cloud),
 	}
 	if failpoint.Enabled {
 		failpoint.Reach(PointRequestRecorded)
@@ -153,7 +153,7 @@ func (t *task) obtain(
 	if err != nil {
 		return err
 	}
-	return r.follow(ctx, got)
+	return r.awaitResult(ctx, got)
 }
 
 func wantedRequest(
@@ -164,7 +164,7 @@ func wantedRequest(
 	return certificate.Wanted{
 		Name:       row.GetRequestName(),
 		UID:        types.UID(row.GetRequestUid()),
-		Owner:      owner(view, row),
+		Owner:      ownerOf(view, row),
 		Request:    cloud.GetKey().GetRequest(),
 		CommonName: cloud.GetKey().GetCommonName(),
 		SPKI:       cloud.GetKey().GetPublicKey(),
@@ -176,14 +176,14 @@ func wantedRequest(
 // submit creates and approves the CSR, unless an earlier attempt did. The returned CSR is never
 // pending approval.
 func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
-	release, err := acquire(ctx, r.worker.requests)
+	release, err := acquire(ctx, r.worker.csrSlots)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	r.priority.beginCountdown()
-	got, err := r.find(ctx)
-	for range approvals {
+	got, err := r.createOrGet(ctx)
+	for range maxApprovalAttempts {
 		if err != nil {
 			return nil, err
 		}
@@ -202,9 +202,9 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		"CSR %s keeps changing during approval", r.wanted.Name)
 }
 
-// find creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has
+// createOrGet creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has
 // a UID for the CSR, the CSR was created earlier, and find never creates it again.
-func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
+func (r *csrTask) createOrGet(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		return r.latest(ctx)
 	}
@@ -282,8 +282,8 @@ func (r *csrTask) approve(
 	return done, nil
 }
 
-// follow waits for the result of an approved CSR.
-func (r *csrTask) follow(
+// awaitResult waits for the result of an approved CSR.
+func (r *csrTask) awaitResult(
 	ctx context.Context,
 	got *certificates.CertificateSigningRequest,
 ) (err error) {
@@ -293,15 +293,15 @@ func (r *csrTask) follow(
 		r.state = csrAwaited
 	}
 	for began := time.Now(); err == nil; {
-		if decided, err := r.conclude(ctx, got); decided {
+		if decided, err := r.checkFinished(ctx, got); decided {
 			return err
 		}
 		left := r.timeLeft(time.Since(began))
 		if r.state == csrOverdue && left <= 0 {
-			return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
+			return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSignedReason())
 		}
 		timedOut := sleep.UnlessCalled(ctx, left, r.changed)
-		if err := cmp.Or(ctx.Err(), r.worker.unwatched()); err != nil {
+		if err := cmp.Or(ctx.Err(), r.worker.watchProblem()); err != nil {
 			return err
 		}
 		if timedOut {
@@ -318,13 +318,13 @@ func (r *csrTask) follow(
 func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
 	switch r.state {
 	case csrApproved:
-		return approvedAfter - waited
+		return recordApprovalAfter - waited
 	case csrAwaited:
 		return r.worker.cfg.SilentAfter - waited
 	case csrOverdue:
 		return r.worker.cfg.FailAfter - waited
 	default:
-		return resync
+		return resyncEvery
 	}
 }
 
@@ -353,9 +353,9 @@ func (r *csrTask) advance(
 	}
 }
 
-// conclude checks whether the CSR has reached a final state. If so, it records the outcome and sets
+// checkFinished checks whether the CSR has reached a final state. If so, it records the outcome and sets
 // decided.
-func (r *csrTask) conclude(
+func (r *csrTask) checkFinished(
 	ctx context.Context,
 	got *certificates.CertificateSigningRequest,
 ) (decided bool, err error) {
@@ -380,7 +380,7 @@ func (r *csrTask) conclude(
 	return false, nil
 }
 
-func (r *csrTask) neverSigned() reason {
+func (r *csrTask) neverSignedReason() reason {
 	detail := fmt.Sprintf("signer %s issued no certificate within %s;"+
 		" some distributions, such as EKS, never do:"+
 		" to use tokens there, run keysteward clouds clusters check %s %s",

@@ -28,7 +28,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	cloud := s.get("c")
 	c := s.connection(0)
-	list := must(policyObjects(owner(s.View(), s.row("c", 0)), cloud, nil))(t)
+	list := must(policyObjects(ownerOf(s.View(), s.row("c", 0)), cloud, nil))(t)
 	old := s.user("c", 0)
 	s.requireMay(old, "c", s.namespace("c"))
 	stop()
@@ -45,7 +45,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	s.terminate("c")
 	s.awaitTerminated("c")
 	stop() // or a drift check could delete the namespace before the objects are in it
-	late := &worker{controller: &Controller{}, key: clusterKey{provider, "k0"}, session: s, namespaceLocks: make(map[string]*sync.Mutex)}
+	late := &clusterWorker{controller: &Controller{}, key: clusterKey{provider, "k0"}, session: s, namespaceLocks: make(map[string]*sync.Mutex)}
 	must(late.prepareNamespace(t.Context(), c, cloud))(t)
 	for i := range list {
 		require.NoError(t, list[i].apply(t.Context(), c))
@@ -63,7 +63,7 @@ func testDrift(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	space := s.namespace("c")
 	access := s.admin(0).RbacV1()
-	name := owner(s.View(), s.row("c", 0)).ObjectName(kindPermission, "pods")
+	name := ownerOf(s.View(), s.row("c", 0)).ObjectName(kindPermission, "pods")
 	require.NoError(t, access.RoleBindings(space).Delete(t.Context(), name, metav1.DeleteOptions{}))
 	s.eventually(func() bool {
 		_, err := access.RoleBindings(space).Get(t.Context(), name, metav1.GetOptions{})

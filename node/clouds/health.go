@@ -29,12 +29,12 @@ const (
 func (w directRoute) reportHealth(ctx context.Context) {
 	// tested is the connection on which testUsers last ran. A failed probe resets it, so that
 	// it runs again after an outage.
-	var tested *connection
+	var tested *clusterConnection
 	var testedAt time.Time
 	for ctx.Err() == nil {
 		wake := w.linkChanged()
 		pause := healthEvery
-		sealed := w.registered().GetSealed()
+		encrypted := w.registration().GetSealed()
 		c, why := w.connection()
 		version := ""
 		if c != nil {
@@ -53,7 +53,7 @@ func (w directRoute) reportHealth(ctx context.Context) {
 			why = cmp.Or(w.loginRefusal(), w.loginFailure(c))
 		}
 		// The result says nothing about a kubeconfig that was registered meanwhile.
-		current := bytes.Equal(sealed, w.registered().GetSealed())
+		current := bytes.Equal(encrypted, w.registration().GetSealed())
 		if !current || !w.recordHealth(ctx, version, why) {
 			pause = reportEvery
 			tested = nil
@@ -64,7 +64,7 @@ func (w directRoute) reportHealth(ctx context.Context) {
 
 // testUsers returns why users' kubeconfigs do not work, or may not work, in a cluster that answers. It also replaces the
 // certificates that are rejected.
-func (w *worker) testUsers(ctx context.Context, c *connection) reason {
+func (w *clusterWorker) testUsers(ctx context.Context, c *clusterConnection) reason {
 	// A cluster that is rebuilt with the same address and CA does not break the connection.
 	if why := explain(w.identify(ctx, c)); why.code == CodeOtherCluster {
 		w.reconnect()
@@ -91,8 +91,8 @@ func (w *worker) testUsers(ctx context.Context, c *connection) reason {
 
 // reliesOnTokens reports whether a token must show that users can log in. That is also so in a cluster that signs certificates,
 // if its users have only service accounts.
-func (w *worker) reliesOnTokens() bool {
-	if w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN {
+func (w *clusterWorker) reliesOnTokens() bool {
+	if w.registration().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN {
 		return true
 	}
 	hasAccounts := false
@@ -107,30 +107,30 @@ func (w *worker) reliesOnTokens() bool {
 
 // loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was a login on this connection,
 // the recorded health says so.
-func (w *worker) loginFailure(c *connection) reason {
-	if h := w.registered().GetHealth(); c.logins.failure.Load() == nil && h.GetCode() == CodeLoginFailed {
+func (w *clusterWorker) loginFailure(c *clusterConnection) reason {
+	if h := w.registration().GetHealth(); c.logins.failure.Load() == nil && h.GetCode() == CodeLoginFailed {
 		return reason{h.GetCode(), h.GetDetail()}
 	}
 	return c.loginFailure()
 }
 
 // recordLoginFailure records a failed login at once. A task calls it before it reports a result that could make a cloud ready.
-func (w *worker) recordLoginFailure(ctx context.Context, c *connection) {
+func (w *clusterWorker) recordLoginFailure(ctx context.Context, c *clusterConnection) {
 	if why := c.loginFailure(); why.code != "" {
 		w.recordHealth(ctx, "", why)
 	}
 }
 
 // loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this state, and a probe does not.
-func (w *worker) loginRefusal() reason {
-	if h := w.registered().GetHealth(); h.GetCode() == CodeLoginRefused {
+func (w *clusterWorker) loginRefusal() reason {
+	if h := w.registration().GetHealth(); h.GetCode() == CodeLoginRefused {
 		return reason{h.GetCode(), h.GetDetail()}
 	}
 	return reason{}
 }
 
 // probe returns the version of the API server. It returns an error if the server is unreachable or rejects the credentials.
-func (c *connection) probe(ctx context.Context) (version string, err error) {
+func (c *clusterConnection) probe(ctx context.Context) (version string, err error) {
 	_, err = c.listRequests(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + certificate.ManagedBy, Limit: 1})
 	if explain(err).isUnreachable() {
 		return "", err
@@ -147,8 +147,8 @@ func (c *connection) probe(ctx context.Context) (version string, err error) {
 // recordHealth records the cluster's health in the replicated state if the health has changed. It reports whether the state
 // is up to date afterwards. If the arguments version and why are both empty, the health is not known yet and nothing is
 // recorded.
-func (w *worker) recordHealth(ctx context.Context, version string, why reason) bool {
-	cluster := w.registered()
+func (w *clusterWorker) recordHealth(ctx context.Context, version string, why reason) bool {
+	cluster := w.registration()
 	nothingSeen := version == "" && why.code == ""
 	if cluster == nil || nothingSeen || ctx.Err() != nil {
 		return false
@@ -158,7 +158,7 @@ func (w *worker) recordHealth(ctx context.Context, version string, why reason) b
 	if was != nil && was.GetCode() == why.code && was.GetVersion() == health.GetVersion() {
 		return true
 	}
-	if c, err := w.open(ctx, cluster); err == nil && !c.cluster.NotAfter().IsZero() {
+	if c, err := w.openConnection(ctx, cluster); err == nil && !c.cluster.NotAfter().IsZero() {
 		health.ExpiresWallMs = c.cluster.NotAfter().UnixMilli()
 	}
 	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
@@ -166,7 +166,7 @@ func (w *worker) recordHealth(ctx context.Context, version string, why reason) b
 
 // observeCluster records facts about the Kubernetes cluster in the replicated state. It does nothing until the feature level
 // shows that all members support this command.
-func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
+func (w *clusterWorker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
 	if !fsm.LiveChanges(w.session.View().Meta()) {
 		return nil
 	}

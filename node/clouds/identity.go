@@ -23,7 +23,7 @@ import (
 // It returns an error if the clouds were applied to a different cluster. In that case the connected cluster does not contain
 // the clouds' objects, and nothing in it may be deleted. If the credentials do not allow reading the namespace, the identity
 // stays unknown, which is not an error.
-func (w *worker) identify(ctx context.Context, c *connection) error {
+func (w *clusterWorker) identify(ctx context.Context, c *clusterConnection) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err), apierrors.IsNotFound(err):
@@ -31,7 +31,7 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("get namespace %s: %w", metav1.NamespaceSystem, err)
-	case w.registered().GetUid() == string(found.UID):
+	case w.registration().GetUid() == string(found.UID):
 		return nil
 	}
 	identify := &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)}
@@ -40,7 +40,7 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 		return reasonErrorf(CodeOtherCluster,
 			"%s was rebuilt, or is another Kubernetes cluster than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+
 				"move them to the new cluster with keysteward clouds clusters move-clouds %s %s, or restore the kubeconfig of the previous one",
-			w.key, metav1.NamespaceSystem, found.UID, w.registered().GetUid(), w.key.provider, w.key.name)
+			w.key, metav1.NamespaceSystem, found.UID, w.registration().GetUid(), w.key.provider, w.key.name)
 	}
 	if err != nil {
 		return fmt.Errorf("record the identity of Kubernetes cluster %s: %w", w.key, err)
@@ -49,7 +49,7 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 }
 
 // moveClouds moves the registration's logical clouds to the Kubernetes cluster that the connection leads to, if they can work there.
-func (w *worker) moveClouds(ctx context.Context, c *connection, r *Report, mover *fsmpb.Caller) error {
+func (w *clusterWorker) moveClouds(ctx context.Context, c *clusterConnection, r *Report, mover *fsmpb.Caller) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("get namespace %s: %w", metav1.NamespaceSystem, err)
@@ -84,39 +84,39 @@ func (w *worker) moveClouds(ctx context.Context, c *connection, r *Report, mover
 type clusterMatch int
 
 const (
-	possiblySame clusterMatch = iota + 1 // The UID of one of the two clusters is unknown.
-	same                                 // It is the same cluster, possibly under another name.
+	possiblySameCluster clusterMatch = iota + 1 // The UID of one of the two clusters is unknown.
+	sameCluster                                 // It is the same cluster, possibly under another name.
 )
 
 // matchingClusters returns the registrations that refer, or may refer, to this worker's Kubernetes cluster. One cluster can
 // be registered under several names, and the drift check for one name must not delete the objects that were applied under
 // another name.
-func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
+func (w *clusterWorker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 	found := make(map[clusterKey]clusterMatch)
 	registered := view.KubernetesCluster(w.key.provider, w.key.name)
-	mine := registered.GetUid()
+	ownUID := registered.GetUid()
 	for c := range view.AllKubernetesClusters() {
 		key := clusterKey{c.GetProvider(), c.GetMetadata().GetName()}
 		switch {
-		case key == w.key, mine != "" && mine == c.GetUid():
-			found[key] = same
+		case key == w.key, ownUID != "" && ownUID == c.GetUid():
+			found[key] = sameCluster
 		// We never learn the UID of a cluster that is reached through rsync. Such a cluster counts as a different one,
 		// unless it has an address or a CA in common with this worker's cluster.
-		case rsyncOf(view, key) != nil && !looksAlike(registered, c):
-		case mine == "" || c.GetUid() == "":
-			found[key] = possiblySame
+		case rsyncOf(view, key) != nil && !sharesAddressOrCA(registered, c):
+		case ownUID == "" || c.GetUid() == "":
+			found[key] = possiblySameCluster
 		}
 	}
 	return found
 }
 
-// looksAlike reports whether two registrations have an address or a CA in common.
-func looksAlike(a, b *fsmpb.KubernetesCluster) bool {
-	ours := traitsOf(a)
-	return slices.ContainsFunc(traitsOf(b), func(trait string) bool { return slices.Contains(ours, trait) })
+// sharesAddressOrCA reports whether two registrations have an address or a CA in common.
+func sharesAddressOrCA(a, b *fsmpb.KubernetesCluster) bool {
+	ours := addressesAndCAs(a)
+	return slices.ContainsFunc(addressesAndCAs(b), func(trait string) bool { return slices.Contains(ours, trait) })
 }
 
-func traitsOf(c *fsmpb.KubernetesCluster) (list []string) {
+func addressesAndCAs(c *fsmpb.KubernetesCluster) (list []string) {
 	for _, address := range []string{c.GetServer(), c.GetUserEndpoint()} {
 		if u, err := url.Parse(address); err == nil && u.Host != "" {
 			list = append(list, strings.ToLower(u.Hostname())+":"+cmp.Or(u.Port(), "443")+strings.TrimSuffix(u.Path, "/"))
@@ -130,7 +130,7 @@ func traitsOf(c *fsmpb.KubernetesCluster) (list []string) {
 
 // rowsInCluster calls do for each progress record (row) of the clouds in this worker's Kubernetes cluster. It includes the
 // rows of other registrations that refer, or may refer, to the same cluster.
-func (w *worker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
+func (w *clusterWorker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
 	for key, k := range w.matchingClusters(view) {
 		for row := range view.CertificatesOn(key.provider, key.name) {
 			do(row, k)

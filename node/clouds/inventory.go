@@ -49,7 +49,7 @@ func listAll(what string, selector string, list func(metav1.ListOptions) (next s
 }
 
 // inventory lists all objects with our labels.
-func (c *connection) inventory(ctx context.Context, clusterID string) (*inventory, error) {
+func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*inventory, error) {
 	found := &inventory{policyObjects: make(map[objectID]metav1.Object)}
 	for _, of := range resources {
 		err := listAll(of.Resource, c.selector, func(o metav1.ListOptions) (string, error) { return c.listPage(ctx, of, o, found) })
@@ -83,7 +83,7 @@ func (c *connection) inventory(ctx context.Context, clusterID string) (*inventor
 }
 
 // listPage lists one page of a resource.
-func (c *connection) listPage(
+func (c *clusterConnection) listPage(
 	ctx context.Context, of schema.GroupVersionResource, o metav1.ListOptions, found *inventory,
 ) (next string, err error) {
 	switch of {

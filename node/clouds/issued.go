@@ -17,7 +17,7 @@ import (
 
 // store checks and records an issued certificate.
 func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSigningRequest) error {
-	authority := []byte(r.worker.registered().GetAuthority())
+	authority := []byte(r.worker.registration().GetAuthority())
 	leaf, err := certificate.Check(certificate.Issued{
 		PEM: got.Status.Certificate, SPKI: r.wanted.SPKI, CommonName: r.wanted.CommonName,
 		Authority: authority, Now: r.worker.cfg.Now(),
@@ -59,7 +59,7 @@ func (r *csrTask) needsLogin(checked error, leaf certificate.Leaf) bool {
 }
 
 func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf) error {
-	why := r.otherReason()
+	why := r.siblingReason()
 	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_ISSUED, why)
 	o.RequestUid = string(got.UID)
 	o.Pem = string(leaf.PEM)
@@ -101,7 +101,7 @@ func isCheckError(err error) bool {
 }
 
 // wantedSince returns when the certificate or its renewal was requested.
-func (t *task) wantedSince(row *fsmpb.Certificate) time.Time {
+func (t *cloudTask) wantedSince(row *fsmpb.Certificate) time.Time {
 	if since := time.UnixMilli(row.GetSinceWallMs()); row.GetPem() == "" && since.Before(t.began) {
 		return since
 	}

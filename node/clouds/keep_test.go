@@ -37,9 +37,9 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	claim.Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce}
 	claim.Spec.Resources.Requests = core.ResourceList{core.ResourceStorage: resource.MustParse("1Gi")}
 	must(s.admin(0).CoreV1().PersistentVolumeClaims(s.namespace("c")).Create(t.Context(), claim, metav1.CreateOptions{}))(t)
-	fate := func(keep bool) NamespaceFate { return d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), keep) }
-	require.Equal(t, NamespaceFate{Deleted: true, VolumeClaims: []string{"database"}}, fate(false))
-	require.False(t, fate(true).Deleted)
+	preview := func(keep bool) NamespaceFate { return d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), keep) }
+	require.Equal(t, NamespaceFate{Deleted: true, VolumeClaims: []string{"database"}}, preview(false))
+	require.False(t, preview(true).Deleted)
 
 	user := s.user("c", 0)
 	s.requireMay(user, "c", s.namespace("c"))
@@ -53,7 +53,7 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	require.NotContains(t, s.requireNamespace().Labels, enforce)
-	require.Equal(t, NamespaceFate{Reason: keptOnRequest}, fate(false))
+	require.Equal(t, NamespaceFate{Reason: keptOnRequest}, preview(false))
 	s.terminate("c")
 	s.awaitTerminated("c")
 	s.requireKept()

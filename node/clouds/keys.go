@@ -17,8 +17,8 @@ import (
 
 // These constants limit how many keys are generated concurrently. An RSA key is slow: it occupies a core for seconds.
 const (
-	quickKeys = 32
-	slowKeys  = 1
+	maxFastKeyGenerations = 32
+	maxSlowKeyGenerations = 1
 )
 
 // keyGenerator generates the private keys for the user certificates of logical clouds. It needs no connection to the clouds'
@@ -26,9 +26,9 @@ const (
 type keyGenerator struct {
 	controller *Controller
 	session    Session
-	owned      *sync.WaitGroup
-	quick      chan struct{}
-	slow       chan struct{}
+	goroutines *sync.WaitGroup
+	fastSlots  chan struct{}
+	slowSlots  chan struct{}
 
 	mu      sync.Mutex
 	reasons map[keyID]reason // reasons has an entry for each key that is being generated.
@@ -46,8 +46,8 @@ func keyIDOf(c *fsmpb.LogicalCloud) keyID {
 
 func newKeyGenerator(c *Controller, s Session, owned *sync.WaitGroup) *keyGenerator {
 	return &keyGenerator{
-		controller: c, session: s, owned: owned, reasons: make(map[keyID]reason),
-		quick: make(chan struct{}, quickKeys), slow: make(chan struct{}, slowKeys),
+		controller: c, session: s, goroutines: owned, reasons: make(map[keyID]reason),
+		fastSlots: make(chan struct{}, maxFastKeyGenerations), slowSlots: make(chan struct{}, maxSlowKeyGenerations),
 	}
 }
 
@@ -66,7 +66,7 @@ func (k *keyGenerator) generateMissing(ctx context.Context, view *fsm.View) {
 		}
 		k.mu.Unlock()
 		if !begun {
-			k.owned.Go(func() { k.run(ctx, id) })
+			k.goroutines.Go(func() { k.run(ctx, id) })
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (k *keyGenerator) run(ctx context.Context, id keyID) {
 		k.mu.Lock()
 		k.reasons[id] = explain(err)
 		k.mu.Unlock()
-		sleep.UnlessCalled(ctx, k.controller.cfg.pauseAfter(failures), nil)
+		sleep.UnlessCalled(ctx, k.controller.cfg.backoffAfter(failures), nil)
 	}
 }
 
@@ -109,9 +109,9 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 	if err != nil {
 		return reasonErrorf(CodeFailed, "%v", err)
 	}
-	slots := k.quick
+	slots := k.fastSlots
 	if algorithm == certificate.RSA4096 {
-		slots = k.slow
+		slots = k.slowSlots
 	}
 	release, err := acquire(ctx, slots)
 	if err != nil {
@@ -142,7 +142,7 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 			rows = append(rows, row)
 		}
 	}
-	command, err := installation(view, cloud, key, rows)
+	command, err := installKeyCommand(view, cloud, key, rows)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	plain := key.PKCS8()
 	defer clear(plain)
 	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		err := sealKey(ring, command, plain)
+		err := encryptKey(ring, command, plain)
 		return &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(command)}, err
 	})
 	if err != nil {
@@ -161,9 +161,9 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	return nil
 }
 
-// installation builds the command that stores a cloud's key and requests a certificate for each record in rows. The caller
+// installKeyCommand builds the command that stores a cloud's key and requests a certificate for each record in rows. The caller
 // adds the encrypted key.
-func installation(
+func installKeyCommand(
 	view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate,
 ) (*fsmpb.InstallCloudKey, error) {
 	who := certificate.Owner{
@@ -185,7 +185,7 @@ func installation(
 	return command, nil
 }
 
-func sealKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (err error) {
+func encryptKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (err error) {
 	id := seal.CloudKeyID(command.GetProject(), command.GetCloud(), command.GetGeneration())
 	command.Key.Sealed, err = ring.Seal(seal.KindCloudKey, id, plain)
 	return err
@@ -199,6 +199,6 @@ func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateReque
 	round := row.GetRound() + 1
 	return &fsmpb.CertificateRequest{
 		Project: row.GetProject(), Cloud: row.GetCloud(), Reference: row.GetReference(),
-		Generation: row.GetGeneration(), Round: round, Name: owner(view, row).RequestName(round, random),
+		Generation: row.GetGeneration(), Round: round, Name: ownerOf(view, row).RequestName(round, random),
 	}
 }

@@ -39,10 +39,10 @@ func (o fieldOwners) imported() bool {
 // "labels". It returns the namespace as it is afterwards.
 //
 // It can also add to that map: an unwanted label that cannot be removed is added with its current value. When the caller
-// applies the map, Keysteward stays one of the label's field managers. That lets [worker.labelRemarks] find the label and
+// applies the map, Keysteward stays one of the label's field managers. That lets [clusterWorker.labelRemarks] find the label and
 // report it to the operator.
-func (w *worker) takeOverLabels(
-	ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, labels map[string]string,
+func (w *clusterWorker) takeOverLabels(
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, labels map[string]string,
 ) (*core.Namespace, error) {
 	changes := make(map[string]any)
 	for name, owners := range ownersOf(n, labelFields) {
@@ -53,7 +53,7 @@ func (w *worker) takeOverLabels(
 				changes[name] = value
 			}
 		case !owners.ours || len(owners.others) == 0:
-		case owners.imported() && !w.isBeingLeft(view, n.Name):
+		case owners.imported() && !w.hasPendingRemoval(view, n.Name):
 			changes[name] = nil
 		default:
 			labels[name] = n.Labels[name]
@@ -65,10 +65,10 @@ func (w *worker) takeOverLabels(
 	return c.patchNamespace(ctx, n, managerImported, map[string]any{"labels": changes})
 }
 
-// isBeingLeft reports whether any logical cloud is being removed from the namespace. The caller must then keep the labels
+// hasPendingRemoval reports whether any logical cloud is being removed from the namespace. The caller must then keep the labels
 // that EMCO had set. They can be missing from the desired labels merely because their cloud is going away, and not because an
 // operator asked to remove them.
-func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
+func (w *clusterWorker) hasPendingRemoval(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		leaves := wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
 		is = is || leaves
@@ -78,7 +78,7 @@ func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 
 // labelRemarks returns notes for the operator on how the labels of a namespace still differ from the labels that a cloud
 // wants. It is called after the cloud's labels were applied.
-func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
+func (w *clusterWorker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
 	left := make(map[string]string)
 	for name, owners := range ownersOf(n, labelFields) {
 		if _, own := cloud.GetLabels()[name]; !own && (owners.imported() || (owners.ours && len(owners.others) > 0)) {
@@ -86,30 +86,30 @@ func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core
 		}
 	}
 	if len(left) > 0 {
-		wanted, _ := w.namespaceUse(view, n.Name)
-		left = without(left, wanted.labels)
+		wanted, _ := w.mergedNamespaceMeta(view, n.Name)
+		left = withoutKeysOf(left, wanted.labels)
 	}
 	return slices.Concat(
-		remarkOnLabels(overruled, differing(cloud.GetLabels(), n.Labels)),
+		remarkOnLabels(overruledRemark, differingLabels(cloud.GetLabels(), n.Labels)),
 		remarkOnLabels("stay, because EMCO or another party set them (remove them with kubectl label)", left),
-		remarkOnAnnotations(overruled, differing(plannedMeta(cloud).annotations, n.Annotations)),
+		remarkOnAnnotations(overruledRemark, differingLabels(plannedMeta(cloud).annotations, n.Annotations)),
 	)
 }
 
-const overruled = "are not set, because another logical cloud in the namespace has other values"
+const overruledRemark = "are not set, because another logical cloud in the namespace has other values"
 
-// differing returns the wanted labels that are missing or have another value.
-func differing(wanted, have map[string]string) map[string]string {
-	rest := maps.Clone(wanted)
-	maps.DeleteFunc(rest, func(name, value string) bool { found, ok := have[name]; return ok && found == value })
-	return rest
+// differingLabels returns the wanted labels that are missing or have another value.
+func differingLabels(wanted, have map[string]string) map[string]string {
+	result := maps.Clone(wanted)
+	maps.DeleteFunc(result, func(name, value string) bool { found, ok := have[name]; return ok && found == value })
+	return result
 }
 
-// without returns a copy of labels without the keys that are in others.
-func without(labels, others map[string]string) map[string]string {
-	rest := maps.Clone(labels)
-	maps.DeleteFunc(rest, func(name, _ string) bool { _, ok := others[name]; return ok })
-	return rest
+// withoutKeysOf returns a copy of labels without the keys that are in others.
+func withoutKeysOf(labels, others map[string]string) map[string]string {
+	result := maps.Clone(labels)
+	maps.DeleteFunc(result, func(name, _ string) bool { _, ok := others[name]; return ok })
+	return result
 }
 
 func remarkOnLabels(what string, labels map[string]string) []string {
@@ -120,7 +120,7 @@ func remarkOnLabels(what string, labels map[string]string) []string {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		pairs = append(pairs, name+"="+labels[name])
 	}
-	return []string{shorten(labelRemark + what + ": " + strings.Join(pairs, ", "))}
+	return []string{truncateDetail(labelRemark + what + ": " + strings.Join(pairs, ", "))}
 }
 
 // remarkOnAnnotations leaves out the values, which can be long.
@@ -129,5 +129,5 @@ func remarkOnAnnotations(what string, annotations map[string]string) []string {
 		return nil
 	}
 	names := slices.Sorted(maps.Keys(annotations))
-	return []string{shorten(annotationRemark + what + ": " + strings.Join(names, ", "))}
+	return []string{truncateDetail(annotationRemark + what + ": " + strings.Join(names, ", "))}
 }

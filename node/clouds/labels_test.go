@@ -96,7 +96,7 @@ func testDefaults(t *testing.T, s *scene) {
 	limits := s.admin(0).CoreV1().LimitRanges(s.namespace("c"))
 	found := must(limits.List(t.Context(), metav1.ListOptions{}))(t).Items
 	require.Len(t, found, 1)
-	planned := must(limitObjects(owner(s.View(), s.row("c", 0)), s.get("c")))(t)[0]
+	planned := must(limitObjects(ownerOf(s.View(), s.row("c", 0)), s.get("c")))(t)[0]
 	maps.Copy(found[0].Labels, planned.owner.Labels())
 	require.True(t, planned.matches(&found[0]), "it would be applied again and again: %v", found[0].Spec)
 	require.Equal(t, "100m", found[0].Spec.Limits[0].DefaultRequest.Cpu().String())

@@ -35,8 +35,8 @@ func testResultIsLogged(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	s.terminate("c")
 	s.awaitTerminated("c")
-	for _, words := range []string{"logical cloud certificate stored", "logical cloud objects applied", "logical cloud removed from cluster"} {
-		require.Eventually(t, func() bool { return len(linesWith(lines, words)) == 1 }, patience, pollInterval, words)
+	for _, message := range []string{"logical cloud certificate stored", "logical cloud objects applied", "logical cloud removed from cluster"} {
+		require.Eventually(t, func() bool { return len(linesWith(lines, message)) == 1 }, patience, pollInterval, message)
 	}
 }
 
@@ -48,7 +48,7 @@ func assignTwice(d *Controller) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for range 2 {
-		w.poke()
+		w.wakeUp()
 		for until := time.Now().Add(patience); len(w.wake) > 0 && time.Now().Before(until); {
 			<-tick.C
 		}

@@ -17,7 +17,7 @@ import (
 // checkLogins finds the certificates that the cluster no longer accepts, for example because its CA was replaced, and
 // requests new ones. It logs in with each certificate, oldest first. Once a login succeeds, it skips the remaining
 // certificates of the same issuer.
-func (w *worker) checkLogins(ctx context.Context, c *connection) error {
+func (w *clusterWorker) checkLogins(ctx context.Context, c *clusterConnection) error {
 	view := w.session.View()
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
@@ -34,7 +34,7 @@ func (w *worker) checkLogins(ctx context.Context, c *connection) error {
 		}
 		switch err := w.logIn(ctx, c, cloudOf(view, row), []byte(row.GetPem())); {
 		case errors.Is(err, errNotAuthenticated):
-			w.log.Warn("certificate no longer accepted", "certificate", keyOf(row).String(), "serial", row.GetSerial())
+			w.log.Warn("certificate no longer accepted", "certificate", rowKeyOf(row).String(), "serial", row.GetSerial())
 			o := newObservation(row, fsmpb.CertificateObservation_KIND_REJECTED,
 				reason{CodeRejected, "the cluster no longer accepts the certificate: requesting another one"})
 			o.Serial = row.GetSerial()
@@ -62,7 +62,7 @@ func issuerOf(text string) string {
 }
 
 // logIn tests a certificate chain by logging in to the API server as the cloud's user. It decrypts the user's key to do so.
-func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud, chain []byte) error {
+func (w *clusterWorker) logIn(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud, chain []byte) error {
 	der, err := w.cfg.Secrets.CloudKey(ctx, cloud)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalC
 	return c.logInWithCertificate(ctx, cloud.GetKey().GetCommonName(), key, chain)
 }
 
-func (c *connection) logInWithCertificate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
+func (c *clusterConnection) logInWithCertificate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
 	text := key.PEM()
 	defer clear(text)
 	return c.authenticate(ctx, credential{user: user, chain: chain, key: text})

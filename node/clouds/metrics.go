@@ -80,7 +80,7 @@ func (m *metrics) end() {
 	m.up.Reset()
 }
 
-func (m *metrics) reach(key clusterKey, up bool) {
+func (m *metrics) setReachable(key clusterKey, up bool) {
 	value := 0.0
 	if up {
 		value = 1
@@ -122,7 +122,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	emit := gauge.To(ch)
 	for state, n := range states {
-		emit(descCertificates, float64(n), stateWord(state))
+		emit(descCertificates, float64(n), stateLabel(state))
 	}
 	for code, n := range waits {
 		emit(descWaits, float64(n), code)
@@ -150,8 +150,8 @@ func collectHealth(ch chan<- prometheus.Metric, c *fsmpb.KubernetesCluster) {
 	}
 }
 
-// stateWord returns the label value of a certificate's state.
-func stateWord(s fsmpb.CertificateState) string {
+// stateLabel returns the label value of a certificate's state.
+func stateLabel(s fsmpb.CertificateState) string {
 	switch s {
 	case fsmpb.CertificateState_CERTIFICATE_STATE_WANTED:
 		return "wanted"

@@ -39,10 +39,10 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 			return fmt.Errorf("get ResourceBundleState of CSR %s: %w", r.wanted.Name, err)
 		}
 		got := status.Find(r.wanted)
-		if decided, err := r.conclude(ctx, got); decided {
+		if decided, err := r.checkFinished(ctx, got); decided {
 			return err
 		}
-		if err := r.noteSilence(ctx, got, time.Since(began)); err != nil {
+		if err := r.handleUnsigned(ctx, got, time.Since(began)); err != nil {
 			return err
 		}
 	}
@@ -50,7 +50,7 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 }
 
 func (r *csrTask) submitForMonitor(ctx context.Context) error {
-	release, err := acquire(ctx, r.worker.requests)
+	release, err := acquire(ctx, r.worker.csrSlots)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 // createApproved creates a CSR that EMCO's monitor will report, and approves the object that the API server returns. It
 // never approves a CSR that already exists. We could check such a CSR only through its copy in a ResourceBundleState, and
 // other parties can modify that copy.
-func (c *connection) createApproved(
+func (c *clusterConnection) createApproved(
 	ctx context.Context, wanted certificate.Wanted, now time.Time,
 ) (*certificates.CertificateSigningRequest, error) {
 	csr := certificate.Object(wanted)
@@ -95,19 +95,19 @@ func (c *connection) createApproved(
 		metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 }
 
-// noteSilence handles a CSR that has no certificate yet. After SilentAfter, it reports the delay. After FailAfter, it
+// handleUnsigned handles a CSR that has no certificate yet. After SilentAfter, it reports the delay. After FailAfter, it
 // abandons the CSR, because the CSR may have been deleted or EMCO's monitor may have missed the certificate.
-func (r *csrTask) noteSilence(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
+func (r *csrTask) handleUnsigned(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
 	if waited > r.worker.cfg.FailAfter {
-		return r.fail(ctx, silence(r.wanted, got))
+		return r.fail(ctx, unsignedReason(r.wanted, got))
 	}
 	if waited > r.worker.cfg.SilentAfter {
-		r.setReason(silence(r.wanted, got))
+		r.setReason(unsignedReason(r.wanted, got))
 	}
 	return nil
 }
 
-func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequest) reason {
+func unsignedReason(wanted certificate.Wanted, got *certificates.CertificateSigningRequest) reason {
 	if state, _ := certificate.Progress(wanted, got); state == certificate.StateApproved {
 		return reason{CodeSignerSilent, "monitor reports CSR " + wanted.Name + " as approved, but no certificate of signer " + certificate.Signer}
 	}
@@ -116,7 +116,7 @@ func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequ
 
 // signThroughMonitor creates and approves a test CSR, and returns the certificate once EMCO's monitor reports it. It deletes
 // the CSR afterwards.
-func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
+func (w *clusterWorker) signThroughMonitor(ctx context.Context, c *clusterConnection, wanted certificate.Wanted) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
 		return nil, err
@@ -130,12 +130,12 @@ func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted c
 		case got != nil && len(got.Status.Certificate) > 0:
 			return got.Status.Certificate, nil
 		case time.Since(began) > w.cfg.SilentAfter:
-			return nil, &reasonError{reason: silence(wanted, got)}
+			return nil, &reasonError{reason: unsignedReason(wanted, got)}
 		}
 	}
 }
 
-func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
+func (c *clusterConnection) listRequests(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
 	if c.monitor == nil {
 		return c.requests.List(ctx, o)
 	}
@@ -149,7 +149,7 @@ func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*c
 
 // deleteTracked deletes a CSR and then its ResourceBundleState. The order matters, because we find the CSR through the
 // ResourceBundleState.
-func (c *connection) deleteTracked(ctx context.Context, name string) error {
+func (c *clusterConnection) deleteTracked(ctx context.Context, name string) error {
 	err := c.requests.Delete(ctx, name, metav1.DeleteOptions{})
 	if err == nil || apierrors.IsNotFound(err) {
 		err = c.monitor.Forget(ctx, name)
@@ -161,7 +161,7 @@ func (c *connection) deleteTracked(ctx context.Context, name string) error {
 }
 
 // pollMonitor tests the connection periodically in a cluster whose CSRs are not watched.
-func (c *connection) pollMonitor(ctx context.Context, report func(error)) {
+func (c *clusterConnection) pollMonitor(ctx context.Context, report func(error)) {
 	for ; ctx.Err() == nil; sleep.UnlessCalled(ctx, healthEvery, nil) {
 		_, err := c.listRequests(ctx, metav1.ListOptions{LabelSelector: c.selector, Limit: 1})
 		report(err)

@@ -123,7 +123,7 @@ func testMonitorNameTaken(t *testing.T, s emco) {
 	s.describe()
 	s.instantiate("c")
 	_, stop := s.lead(func(c *Config) {
-		c.wrap = func(http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(http.RoundTripper) http.RoundTripper {
 			return tripper(func(*http.Request) (*http.Response, error) { return nil, errCut })
 		}
 	})

@@ -32,7 +32,7 @@ const annotationCreatedBy = "keysteward.io/created-by"
 const annotationRegistration = "keysteward.io/registration"
 
 // lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates, labels or deletes it.
-func (w *worker) lockNamespace(name string) (unlock func()) {
+func (w *clusterWorker) lockNamespace(name string) (unlock func()) {
 	w.mu.Lock()
 	lock := w.namespaceLocks[name]
 	if lock == nil {
@@ -62,19 +62,19 @@ func (m namespaceMeta) add(other namespaceMeta) {
 }
 
 func (m namespaceMeta) isSetOn(n *core.Namespace) bool {
-	return len(differing(m.labels, n.Labels)) == 0 && len(differing(m.annotations, n.Annotations)) == 0
+	return len(differingLabels(m.labels, n.Labels)) == 0 && len(differingLabels(m.annotations, n.Annotations)) == 0
 }
 
-// namespaceUse merges what the clouds in this Kubernetes cluster set on a namespace, leaving out the ignored clouds. usedBy is
+// mergedNamespaceMeta merges what the clouds in this Kubernetes cluster set on a namespace, leaving out the ignored clouds. usedBy is
 // a sentence for operators that says which cloud uses, or may use, the namespace. It is empty if there is no such cloud.
-func (w *worker) namespaceUse(view *fsm.View, namespace string, ignored ...cloudName) (wanted namespaceMeta, usedBy string) {
+func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ignored ...cloudName) (wanted namespaceMeta, usedBy string) {
 	wanted = newNamespaceMeta()
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
 		cloud := view.Cloud(row.GetProject(), row.GetCloud())
 		switch {
 		case row.GetRemoving() || cloud.GetNamespace() != namespace || !fsm.IsUp(cloud):
 		case slices.Contains(ignored, cloudName{row.GetProject(), row.GetCloud()}):
-		case k == same:
+		case k == sameCluster:
 			usedBy = "another logical cloud uses it"
 			wanted.add(plannedMeta(cloud))
 		case usedBy == "":
@@ -89,12 +89,12 @@ func (w *worker) namespaceUse(view *fsm.View, namespace string, ignored ...cloud
 //
 // The namespace is returned if access to it may be granted. That can be so despite an error: if we have labeled the namespace
 // before, a change that fails must not lock its users out.
-func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
+func (w *clusterWorker) prepareNamespace(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
 	view := w.session.View()
 	id := view.Meta().GetClusterId()
-	wanted, _ := w.namespaceUse(view, name)
+	wanted, _ := w.mergedNamespaceMeta(view, name)
 	found, err := c.getUnshared(ctx, name, id)
 	switch {
 	case apierrors.IsNotFound(err):
@@ -102,7 +102,7 @@ func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsm
 	case err != nil:
 		return nil, err
 	case found.DeletionTimestamp != nil:
-		return nil, terminating(name)
+		return nil, terminatingError(name)
 	}
 	changed, err := w.takeOverLabels(ctx, c, view, found, wanted.labels)
 	if err == nil {
@@ -119,7 +119,7 @@ func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsm
 
 // removeOtherRegistration removes annotationRegistration if it names another registration. The drift check of that one could
 // otherwise delete the namespace after this one was moved or deleted.
-func (w *worker) removeOtherRegistration(ctx context.Context, c *connection, n *core.Namespace) (*core.Namespace, error) {
+func (w *clusterWorker) removeOtherRegistration(ctx context.Context, c *clusterConnection, n *core.Namespace) (*core.Namespace, error) {
 	if named := n.Annotations[annotationRegistration]; named == "" || named == w.key.String() {
 		return n, nil
 	}
@@ -129,7 +129,7 @@ func (w *worker) removeOtherRegistration(ctx context.Context, c *connection, n *
 
 // createNamespace creates a namespace with all its labels and annotations. It cannot use server-side apply, which would mark a
 // namespace as ours that another party has just created.
-func (c *connection) createNamespace(
+func (c *clusterConnection) createNamespace(
 	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, through clusterKey, wanted namespaceMeta,
 ) (*core.Namespace, error) {
 	meta := metav1.ObjectMeta{Name: cloud.GetNamespace(), Labels: maps.Clone(wanted.labels), Annotations: maps.Clone(wanted.annotations)}
@@ -153,7 +153,7 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 // changeNamespace sets labels and annotations, and removes any others that we set earlier. It overwrites the values of other
 // parties only in a namespace that we created. It does not set the managed-by label, because another party may manage the
 // namespace.
-func (c *connection) changeNamespace(ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta) (*core.Namespace, error) {
+func (c *clusterConnection) changeNamespace(ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta) (*core.Namespace, error) {
 	if n.Labels[certificate.LabelClusterID] == id && wanted.isSetOn(n) && ownsExactly(n, wanted) {
 		return n, nil
 	}
@@ -176,7 +176,7 @@ func (c *connection) changeNamespace(ctx context.Context, n *core.Namespace, id 
 }
 
 // patchNamespace merges fields into the metadata of a namespace, unless the namespace has changed since it was read.
-func (c *connection) patchNamespace(ctx context.Context, n *core.Namespace, manager string, meta map[string]any) (*core.Namespace, error) {
+func (c *clusterConnection) patchNamespace(ctx context.Context, n *core.Namespace, manager string, meta map[string]any) (*core.Namespace, error) {
 	meta["resourceVersion"] = n.ResourceVersion
 	patch, err := json.Marshal(map[string]any{"metadata": meta})
 	if err != nil {
@@ -191,7 +191,7 @@ func (c *connection) patchNamespace(ctx context.Context, n *core.Namespace, mana
 
 // getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in the namespace, because the
 // two Keysteward clusters would remove each other's labels, and one of them could delete the namespace.
-func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
+func (c *clusterConnection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("get namespace %s: %w", name, err)
@@ -203,7 +203,7 @@ func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Na
 	return found, nil
 }
 
-func terminating(name string) error {
+func terminatingError(name string) error {
 	return reasonErrorf(CodeNamespaceTerminating, "Kubernetes is still deleting namespace %s", name)
 }
 
@@ -213,8 +213,8 @@ const (
 	annotationFields = "f:annotations"
 )
 
-// notOfClouds lists the labels and annotations of a namespace that do not come from a cloud's settings.
-var notOfClouds = map[string][]string{
+// nonCloudFields lists the labels and annotations of a namespace that do not come from a cloud's settings.
+var nonCloudFields = map[string][]string{
 	labelFields: {
 		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID, certificate.LabelManagedBy, certificate.LabelGeneration,
 	},
@@ -240,7 +240,7 @@ func ownersOf(n *core.Namespace, section string) map[string]fieldOwners {
 		}
 		for field := range fields.Metadata[section] {
 			name, ok := strings.CutPrefix(field, "f:")
-			if !ok || slices.Contains(notOfClouds[section], name) {
+			if !ok || slices.Contains(nonCloudFields[section], name) {
 				continue
 			}
 			o := all[name]
@@ -275,7 +275,7 @@ func ownsExactly(n *core.Namespace, wanted namespaceMeta) bool {
 // removeCreatedFields removes the unwanted labels and annotations with which we created a namespace. Kubernetes counts a creation
 // as a separate owner, whose fields a server-side apply never removes. The request makes the whole change, because an admission
 // policy may refuse a part of it.
-func (c *connection) removeCreatedFields(ctx context.Context, n *core.Namespace, wanted namespaceMeta) error {
+func (c *clusterConnection) removeCreatedFields(ctx context.Context, n *core.Namespace, wanted namespaceMeta) error {
 	needed := false
 	meta := make(map[string]any)
 	for section, values := range wanted.bySection() {

@@ -21,8 +21,8 @@ const (
 )
 
 // reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for its preview. It returns "" if
-// the namespace must be deleted. usedBy is from [worker.namespaceUse].
-func (w *worker) reasonToKeep(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, usedBy string) (string, error) {
+// the namespace must be deleted. usedBy is from [clusterWorker.mergedNamespaceMeta].
+func (w *clusterWorker) reasonToKeep(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string) (string, error) {
 	id := view.Meta().GetClusterId()
 	switch {
 	case n.Annotations[annotationCreatedBy] != id:
@@ -44,7 +44,7 @@ func (w *worker) reasonToKeep(ctx context.Context, c *connection, view *fsm.View
 }
 
 // isKept reports whether an operator has asked to keep a namespace, under any name of its Kubernetes cluster.
-func (w *worker) isKept(view *fsm.View, n *core.Namespace) bool {
+func (w *clusterWorker) isKept(view *fsm.View, n *core.Namespace) bool {
 	for key := range w.matchingClusters(view) {
 		if fsm.IsKept(view.KubernetesCluster(key.provider, key.name), n.Name, generationOf(n)) {
 			return true
@@ -54,7 +54,7 @@ func (w *worker) isKept(view *fsm.View, n *core.Namespace) bool {
 }
 
 // usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role bindings in it.
-func (c *connection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
+func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
 		return true, nil
 	}
@@ -68,7 +68,7 @@ func (c *connection) usedByOthers(ctx context.Context, found *core.Namespace, id
 
 // releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on it. While Kubernetes is still
 // deleting the namespace, it returns an error. kept says why the namespace stays, unless that goes without saying.
-func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
+func (w *clusterWorker) releaseNamespace(ctx context.Context, c *clusterConnection, name string) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -78,7 +78,7 @@ func (w *worker) releaseNamespace(ctx context.Context, c *connection, name strin
 		return "", fmt.Errorf("get namespace %s: %w", name, err)
 	}
 	view := w.session.View()
-	_, usedBy := w.namespaceUse(view, name)
+	_, usedBy := w.mergedNamespaceMeta(view, name)
 	kept, err = w.reasonToKeep(ctx, c, view, found, usedBy)
 	if err != nil {
 		return "", err
@@ -97,20 +97,20 @@ func (w *worker) releaseNamespace(ctx context.Context, c *connection, name strin
 	return kept, err
 }
 
-func (w *worker) deleteNamespace(ctx context.Context, c *connection, n *core.Namespace) error {
+func (w *clusterWorker) deleteNamespace(ctx context.Context, c *clusterConnection, n *core.Namespace) error {
 	if n.DeletionTimestamp == nil {
 		if err := c.core.Namespaces().Delete(ctx, n.Name, deleteOptions(n.UID, n.ResourceVersion)); err != nil {
 			return fmt.Errorf("delete namespace %s: %w", n.Name, err)
 		}
 		w.log.Info("namespace deleted", "namespace", n.Name)
 	}
-	return terminating(n.Name)
+	return terminatingError(n.Name)
 }
 
 // leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace that stays.
-func (w *worker) leaveNamespace(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace) (err error) {
+func (w *clusterWorker) leaveNamespace(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace) (err error) {
 	id := view.Meta().GetClusterId()
-	wanted, usedBy := w.namespaceUse(view, n.Name)
+	wanted, usedBy := w.mergedNamespaceMeta(view, n.Name)
 	switch {
 	case n.Labels[certificate.LabelClusterID] != id:
 	case usedBy != "":

@@ -30,7 +30,7 @@ func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) 
 	if err != nil || algorithm == certificate.RSA4096 {
 		return nil
 	}
-	ring, err := s.ring(view)
+	ring, err := s.keyring(view)
 	if err != nil {
 		return nil
 	}
@@ -49,13 +49,13 @@ func generateKey(
 		return nil, err
 	}
 	defer key.Zero()
-	command, err := installation(view, cloud, key, rows)
+	command, err := installKeyCommand(view, cloud, key, rows)
 	if err != nil {
 		return nil, err
 	}
 	plain := key.PKCS8()
 	defer clear(plain)
-	return command, sealKey(ring, command, plain)
+	return command, encryptKey(ring, command, plain)
 }
 
 // nextGeneration predicts what the cloud and its certificate records will look like after the action. It fills in only the

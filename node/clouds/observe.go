@@ -18,7 +18,7 @@ const auditName = "clouds"
 const (
 	maxObservations     = 1024      // This many observations fit into one command.
 	maxObservationBytes = 512 << 10 // This many bytes of observations fit into one command.
-	proposers           = 2         // This many commands are proposed concurrently.
+	concurrentProposals = 2         // This many commands are proposed concurrently.
 )
 
 // observer writes observations (progress reports about certificates and objects) to the replicated state in batches.
@@ -35,7 +35,7 @@ type observation struct {
 }
 
 func newObserver(s Session) *observer {
-	return &observer{session: s, wake: make(chan struct{}, proposers)}
+	return &observer{session: s, wake: make(chan struct{}, concurrentProposals)}
 }
 
 // observe proposes observations and waits until they are applied. It is not an error if the state machine ignores an

@@ -42,7 +42,7 @@ func observing(t *testing.T, a *answers) *observer {
 	o := newObserver(a)
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
-	for range proposers {
+	for range concurrentProposals {
 		all.Go(func() { o.run(ctx) })
 	}
 	t.Cleanup(func() { cancel(); all.Wait() })

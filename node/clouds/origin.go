@@ -10,7 +10,7 @@ import (
 )
 
 // origin returns the API request that caused the task, if this leader received it. Renewals have no origin.
-func (t *task) origin() tracing.Origin {
+func (t *cloudTask) origin() tracing.Origin {
 	_, row, _ := t.worker.row(t.key.rowKey)
 	if t.key.kind == taskCertificate && row.GetPem() != "" {
 		return tracing.Origin{}
@@ -20,7 +20,7 @@ func (t *task) origin() tracing.Origin {
 
 // startSpan starts a span for work in the Kubernetes cluster. If an API request caused the work, the span joins the trace of
 // that request.
-func (t *task) startSpan(ctx context.Context, name string) (context.Context, trace.Span) {
+func (t *cloudTask) startSpan(ctx context.Context, name string) (context.Context, trace.Span) {
 	if t.worker.cfg.Tracer == nil {
 		return tracing.Continue(ctx, nil, name)
 	}
@@ -35,7 +35,7 @@ func (t *task) startSpan(ctx context.Context, name string) (context.Context, tra
 }
 
 // logAttrs returns the task's log attributes, including the ID of the API request that caused the task.
-func (t *task) logAttrs(more ...any) []any {
+func (t *cloudTask) logAttrs(more ...any) []any {
 	list := append([]any{"certificate", t.key.String()}, more...)
 	if id := t.origin().RequestID; id != "" {
 		list = append(list, "request_id", id)

@@ -38,10 +38,10 @@ func testTraced(t *testing.T, s *scene) {
 		c.Origins = origins
 	})
 	s.awaitUp("c", "other")
-	for _, words := range []string{"CSR approved", "logical cloud certificate stored", "logical cloud objects applied"} {
+	for _, message := range []string{"CSR approved", "logical cloud certificate stored", "logical cloud objects applied"} {
 		// A line is written just after the state shows the result
-		require.Eventually(t, func() bool { return len(linesWith(lines, words)) == 2 }, patience, pollInterval, words)
-		for _, line := range linesWith(lines, words) {
+		require.Eventually(t, func() bool { return len(linesWith(lines, message)) == 2 }, patience, pollInterval, message)
+		for _, line := range linesWith(lines, message) {
 			require.Equal(t, strings.Contains(line, "/c/"), strings.Contains(line, "request_id=r1"), line)
 		}
 	}

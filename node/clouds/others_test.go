@@ -84,7 +84,7 @@ func testOtherRole(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	bindings := s.admin(0).RbacV1().RoleBindings(s.namespace("c"))
-	name := owner(s.View(), s.row("c", 0)).ObjectName(kindPermission, "pods")
+	name := ownerOf(s.View(), s.row("c", 0)).ObjectName(kindPermission, "pods")
 	ours, err := bindings.Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.NoError(t, bindings.Delete(t.Context(), name, metav1.DeleteOptions{}))

@@ -26,8 +26,8 @@ import (
 // MaxMembers is how many members of teams a cloud can have in one cluster. It keeps a binding far below Kubernetes' limit of size.
 const MaxMembers = 2000
 
-// applyRounds is how often a request has its cloud applied. The first attempt may have read the accounts before hers was there.
-const applyRounds = 3
+// maxApplyAttempts is how often a request has its cloud applied. The first attempt may have read the accounts before hers was there.
+const maxApplyAttempts = 3
 
 // Person is a user who has signed in at the OIDC provider.
 type Person struct {
@@ -43,8 +43,8 @@ func (p Person) annotations(now time.Time) map[string]string {
 	}
 }
 
-// holderOf returns the person who has last got a token of an account. Her address does not count as verified.
-func holderOf(account metav1.Object) Person {
+// lastTokenHolder returns the person who has last got a token of an account. Her address does not count as verified.
+func lastTokenHolder(account metav1.Object) Person {
 	about := account.GetAnnotations()
 	return Person{Subject: about[certificate.AnnotationSubject], Email: about[certificate.AnnotationEmail]}
 }
@@ -75,8 +75,8 @@ func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p 
 
 // accountRequest is a person's request for the account of the user of row, in the cloud that main tracks.
 type accountRequest struct {
-	worker    *worker
-	c         *connection
+	worker    *clusterWorker
+	c         *clusterConnection
 	view      *fsm.View
 	row, main *fsmpb.Certificate
 	person    Person
@@ -98,7 +98,7 @@ func (r accountRequest) prepare(ctx context.Context) (string, error) {
 		if ready, err := isReady(); ready || err != nil {
 			return account, err
 		}
-		if round == applyRounds || !r.worker.reapplyAndWait(ctx, r.main) {
+		if round == maxApplyAttempts || !r.worker.reapplyAndWait(ctx, r.main) {
 			return "", reasonErrorf(CodeApplyFailed, "the service account %s does not have its rights yet", account)
 		}
 	}
@@ -127,7 +127,7 @@ func (r accountRequest) applyMember(ctx context.Context, account string) error {
 		return reasonErrorf(CodeTooManyMembers, "the cloud has %d members in this cluster, which is the limit: "+
 			"its operator can give a team a cloud of its own", MaxMembers)
 	}
-	who := owner(r.view, r.main)
+	who := ownerOf(r.view, r.main)
 	meta := kubeclient.ApplyMeta{Name: account, Namespace: AccountNamespace, Labels: who.Labels(), Annotations: who.Annotations()}
 	meta.Labels[certificate.LabelTeam] = teamLabel(r.view, r.row)
 	maps.Copy(meta.Annotations, r.person.annotations(r.worker.cfg.Now()))
@@ -145,33 +145,33 @@ type lastAttempt struct {
 	next chan struct{}
 }
 
-func (w *worker) boundMembers(main *fsmpb.Certificate) map[string]bool {
+func (w *clusterWorker) boundMembers(main *fsmpb.Certificate) map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.attempts[keyOf(main)].members
+	return w.attempts[rowKeyOf(main)].members
 }
 
 // noteAttempt also counts an attempt in which some object failed. As for other users, that is reported in the cloud's status, and
 // does not withhold the rights that could be applied.
-func (w *worker) noteAttempt(main *fsmpb.Certificate, members map[string]bool) {
+func (w *clusterWorker) noteAttempt(main *fsmpb.Certificate, members map[string]bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if next := w.attempts[keyOf(main)].next; next != nil {
+	if next := w.attempts[rowKeyOf(main)].next; next != nil {
 		close(next)
 	}
-	delete(w.attempts, keyOf(main))
+	delete(w.attempts, rowKeyOf(main))
 	if len(members) > 0 {
-		w.attempts[keyOf(main)] = lastAttempt{members: members}
+		w.attempts[rowKeyOf(main)] = lastAttempt{members: members}
 	}
 }
 
 // reapplyAndWait has a cloud applied without a backoff, and reports whether an attempt has ended before ctx.
-func (w *worker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bool {
+func (w *clusterWorker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bool {
 	w.mu.Lock()
-	last := w.attempts[keyOf(main)]
+	last := w.attempts[rowKeyOf(main)]
 	if last.next == nil {
 		last.next = make(chan struct{})
-		w.attempts[keyOf(main)] = last
+		w.attempts[rowKeyOf(main)] = last
 	}
 	w.mu.Unlock()
 	w.scheduleReapply(main)
@@ -184,10 +184,10 @@ func (w *worker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bo
 	}
 }
 
-func (w *worker) endBackoff(main *fsmpb.Certificate) {
+func (w *clusterWorker) endBackoff(main *fsmpb.Certificate) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if t := w.tasks[taskKey{keyOf(main), taskObjects, main.GetGeneration()}]; t != nil {
+	if t := w.tasks[taskKey{rowKeyOf(main), taskObjects, main.GetGeneration()}]; t != nil {
 		t.endBackoff()
 	}
 }

@@ -142,7 +142,7 @@ func testMemberOutlivesTheLeader(t *testing.T, s *scene) {
 	request, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
 	d, stop := s.lead(func(c *Config) {
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
 				if !hangs.Load() || r.Method != http.MethodPatch || !strings.Contains(r.URL.Path, "/rolebindings/") {
 					return next.RoundTrip(r)
@@ -200,7 +200,7 @@ func testSuspension(t *testing.T, s *scene) {
 }
 
 // The leader dies before it deletes anything.
-func testSuspensionWithoutASweep(t *testing.T, s *scene) {
+func testSuspensionByDriftCheck(t *testing.T, s *scene) {
 	t.Helper()
 	d, stop := s.lead()
 	s.cloudWithTeams()

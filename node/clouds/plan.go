@@ -19,7 +19,7 @@ import (
 // policyObjects returns the Kubernetes objects that implement a logical cloud's limits and permissions. Quotas come first and
 // role bindings last, so that limits apply before access is granted. The service accounts of members are bound, but
 // are no objects of the plan.
-func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *roster) ([]policyObject, error) {
+func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *accountRoster) ([]policyObject, error) {
 	list, err := limitObjects(who, cloud)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
 	// The error about an invalid plan is ignored here, because the status in row already reports it.
-	objects, _ := policyObjects(owner(view, row), cloud, newRoster(view, row, time.Time{}))
+	objects, _ := policyObjects(ownerOf(view, row), cloud, newAccountRoster(view, row, time.Time{}))
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})
 	}

@@ -69,7 +69,7 @@ type policyObject struct {
 var applyOptions = metav1.ApplyOptions{FieldManager: certificate.FieldManager, Force: true}
 
 // apply creates or updates the object by server-side apply.
-func (p *policyObject) apply(ctx context.Context, c *connection) error {
+func (p *policyObject) apply(ctx context.Context, c *clusterConnection) error {
 	var err error
 	switch configuration := p.configuration(); p.resource {
 	case quotas:

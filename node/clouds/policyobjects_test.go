@@ -90,7 +90,7 @@ func TestPauseAfter(t *testing.T) {
 		1: 500 * time.Millisecond, 2: time.Second, 7: 32 * time.Second, 8: time.Minute, 1000: time.Minute,
 	} {
 		for range 20 {
-			pause := c.pauseAfter(failures)
+			pause := c.backoffAfter(failures)
 			require.GreaterOrEqual(t, pause, most/2, failures)
 			require.LessOrEqual(t, pause, most, failures)
 		}

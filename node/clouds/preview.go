@@ -38,17 +38,17 @@ func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsm
 	case rsyncOf(view, clusterOf(row)) != nil:
 		return NamespaceFate{Reason: keptThroughRsync}
 	}
-	fate, err := c.readFate(ctx, row)
+	preview, err := c.previewNamespace(ctx, row)
 	switch {
-	case keep && fate.Reason != alreadyDeleting && fate.Reason != doesNotExist:
+	case keep && preview.Reason != alreadyDeleting && preview.Reason != doesNotExist:
 		return NamespaceFate{Reason: keptOnRequest + ", which holds unless the unfinished removal has begun to delete it"}
 	case err != nil:
 		return NamespaceFate{Deleted: true, Reason: "only if Keysteward created it, which cannot be read now: " + explain(err).detail}
 	}
-	return fate
+	return preview
 }
 
-func (c *Controller) readFate(ctx context.Context, row *fsmpb.Certificate) (NamespaceFate, error) {
+func (c *Controller) previewNamespace(ctx context.Context, row *fsmpb.Certificate) (NamespaceFate, error) {
 	w, err := c.worker(ctx, clusterOf(row))
 	if err != nil {
 		return NamespaceFate{}, err
@@ -67,19 +67,19 @@ func (c *Controller) readFate(ctx context.Context, row *fsmpb.Certificate) (Name
 	if n.DeletionTimestamp != nil {
 		return NamespaceFate{Deleted: true, Reason: alreadyDeleting}, nil
 	}
-	_, usedBy := w.namespaceUse(view, n.Name, cloudName{row.GetProject(), row.GetCloud()})
+	_, usedBy := w.mergedNamespaceMeta(view, n.Name, cloudName{row.GetProject(), row.GetCloud()})
 	kept, err := w.reasonToKeep(ctx, conn, view, n, usedBy)
 	if err != nil || kept != "" {
 		return NamespaceFate{Reason: kept}, err
 	}
-	fate := NamespaceFate{Deleted: true}
+	preview := NamespaceFate{Deleted: true}
 	claims, err := conn.metadata.Resource(volumeClaims).Namespace(n.Name).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		fate.Reason = "its volume claims cannot be listed: " + explain(err).detail
-		return fate, nil
+		preview.Reason = "its volume claims cannot be listed: " + explain(err).detail
+		return preview, nil
 	}
 	for i := range claims.Items {
-		fate.VolumeClaims = append(fate.VolumeClaims, claims.Items[i].Name)
+		preview.VolumeClaims = append(preview.VolumeClaims, claims.Items[i].Name)
 	}
-	return fate, nil
+	return preview, nil
 }

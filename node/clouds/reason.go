@@ -109,11 +109,13 @@ func reasonErrorf(code, format string, args ...any) error {
 // the same result, so that callers can avoid logging it repeatedly.
 func explain(err error) reason {
 	r := reasonOf(err)
-	r.detail = shorten(r.detail)
+	r.detail = truncateDetail(r.detail)
 	return r
 }
 
-func shorten(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxDetail)], "") }
+func truncateDetail(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxDetail)], "")
+}
 
 func reasonOf(err error) reason {
 	var known *reasonError

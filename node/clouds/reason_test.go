@@ -70,7 +70,7 @@ func TestReasonsAreBounded(t *testing.T) {
 	t.Parallel()
 	why := explain(reasonErrorf(CodeApplyFailed, "%s", "a"+strings.Repeat("ä", 2000)))
 	require.Len(t, why.detail, maxDetail-1, "it is not cut in the middle of a character")
-	require.Equal(t, reason{CodeStuck, CodeForbidden + ": words"}, stuck(reason{CodeForbidden, "words"}))
+	require.Equal(t, reason{CodeStuck, CodeForbidden + ": words"}, stuckRemovalReason(reason{CodeForbidden, "words"}))
 	require.EqualError(t, reasonErrorf(CodeClock, "words"), "clock: words")
 }
 
@@ -78,11 +78,11 @@ func TestReasonsAreBounded(t *testing.T) {
 func TestErrorOfWholeClusterIsPreferred(t *testing.T) {
 	t.Parallel()
 	forbidden := apierrors.NewForbidden(schema.GroupResource{}, "p", nil)
-	away := apierrors.NewUnauthorized("no")
+	unauthorized := apierrors.NewUnauthorized("no")
 	require.NoError(t, mainError(nil))
 	require.NoError(t, mainError([]error{nil, nil}))
 	require.Equal(t, error(forbidden), mainError([]error{nil, forbidden, errors.Join()}))
-	require.Equal(t, error(away), mainError([]error{forbidden, away}))
+	require.Equal(t, error(unauthorized), mainError([]error{forbidden, unauthorized}))
 }
 
 func TestJoinedErrorsHaveAllTexts(t *testing.T) {

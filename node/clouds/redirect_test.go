@@ -19,6 +19,6 @@ func TestCredentialsFollowNoRedirect(t *testing.T) {
 	require.Contains(t, explain(err).detail, "redirects to")
 
 	err = c.authenticateAt(t.Context(), c.cluster.Server, time.Minute, credential{user: "jane", token: "token-of-a-user"})
-	require.False(t, isVerdict(err))
+	require.False(t, isAcceptedOrRefused(err))
 	require.False(t, hasNoRoute(c.cluster.Server, err))
 }

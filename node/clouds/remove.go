@@ -13,13 +13,13 @@ import (
 )
 
 // remove deletes a cloud's objects of all generations from the cluster. It then records the success in the replicated state.
-func (t *task) remove(ctx context.Context, c *connection) error {
+func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	view, row, cloud, ok := t.current()
 	if !ok || !wantsRemoval(row) {
 		return nil
 	}
 	if !t.onlyNamespaceLeft && !t.worker.hasOtherReference(view, row) {
-		release, err := acquire(ctx, t.worker.withdrawals)
+		release, err := acquire(ctx, t.worker.withdrawalSlots)
 		if err != nil {
 			return err
 		}
@@ -37,21 +37,21 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	if failpoint.Enabled {
 		failpoint.Reach(PointCloudRemoved)
 	}
-	if err := t.recordResult(ctx, t.worker.removed(view, row, kept)); err != nil {
+	if err := t.recordResult(ctx, t.worker.removalObservation(view, row, kept)); err != nil {
 		return err
 	}
-	t.worker.countMembers(row, &roster{})
+	t.worker.countMembers(row, &accountRoster{})
 	t.worker.checkDriftSoon()
 	t.worker.log.Info("logical cloud removed from cluster", t.logAttrs()...)
 	return nil
 }
 
-// removed builds the progress report that marks a cloud's removal from the cluster as finished. The argument kept says why the
+// removalObservation builds the progress report that marks a cloud's removal from the cluster as finished. The argument kept says why the
 // namespace was not deleted, or is empty. The report may include that reason as a note for the operator.
-func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
+func (w *clusterWorker) removalObservation(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
-		o.Remarks = []string{shorten("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept)}
+		o.Remarks = []string{truncateDetail("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept)}
 	}
 	return o
 }
@@ -59,10 +59,10 @@ func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *f
 // hasOtherReference reports whether a logical cloud still uses this Kubernetes cluster although one of its references to the
 // cluster (row) is being removed. For example, renaming a reference removes the old one and adds a new one to the same
 // cluster.
-func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
+func (w *clusterWorker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
 	matching := w.matchingClusters(view)
 	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {
-		if !other.GetRemoving() && matching[clusterOf(other)] == same {
+		if !other.GetRemoving() && matching[clusterOf(other)] == sameCluster {
 			return true
 		}
 	}
@@ -70,7 +70,7 @@ func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool 
 }
 
 // removeAll deletes the cloud's objects and CSRs whose generation is at most upTo.
-func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error {
+func (t *cloudTask) removeAll(ctx context.Context, c *clusterConnection, upTo uint64) error {
 	err := t.eachObject(ctx, c, resources, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
 		if generation > upTo {
 			t.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generation)
@@ -86,7 +86,7 @@ func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error 
 		return nil
 	}
 	list, err := c.listRequests(ctx, metav1.ListOptions{
-		LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID(),
+		LabelSelector: c.selector + "," + certificate.LabelCloud + "=" + ownerOf(view, row).CloudID(),
 	})
 	if err != nil {
 		return fmt.Errorf("list CSRs: %w", err)

@@ -20,23 +20,23 @@ import (
 // right lists the verbs that the registered credentials must be allowed to use on a resource.
 type right struct{ group, resource, name, namespace, verbs string }
 
-const manage = "get list create patch delete"
+const manageVerbs = "get list create patch delete"
 
 var (
 	requiredRights = []right{
-		{resource: "namespaces", verbs: manage},
-		{resource: "resourcequotas", verbs: manage},
-		{group: rbac.GroupName, resource: "roles", verbs: manage + " bind escalate"},
-		{group: rbac.GroupName, resource: "clusterroles", verbs: manage + " bind escalate"},
-		{group: rbac.GroupName, resource: "rolebindings", verbs: manage},
-		{group: rbac.GroupName, resource: "clusterrolebindings", verbs: manage},
+		{resource: "namespaces", verbs: manageVerbs},
+		{resource: "resourcequotas", verbs: manageVerbs},
+		{group: rbac.GroupName, resource: "roles", verbs: manageVerbs + " bind escalate"},
+		{group: rbac.GroupName, resource: "clusterroles", verbs: manageVerbs + " bind escalate"},
+		{group: rbac.GroupName, resource: "rolebindings", verbs: manageVerbs},
+		{group: rbac.GroupName, resource: "clusterrolebindings", verbs: manageVerbs},
 		{group: certificates.GroupName, resource: "certificatesigningrequests", verbs: "get list watch create delete"},
 		{group: certificates.GroupName, resource: "certificatesigningrequests/approval", verbs: "update"},
 		{group: certificates.GroupName, resource: "signers", name: certificate.Signer, verbs: "approve"},
 	}
-	defaultsRights = []right{{resource: "limitranges", verbs: manage}}
+	defaultsRights = []right{{resource: "limitranges", verbs: manageVerbs}}
 	tokenRights    = []right{
-		{resource: "serviceaccounts", namespace: AccountNamespace, verbs: manage},
+		{resource: "serviceaccounts", namespace: AccountNamespace, verbs: manageVerbs},
 		{resource: "serviceaccounts/token", namespace: AccountNamespace, verbs: "create"},
 	}
 )
@@ -47,7 +47,7 @@ func lacksOptionalRight(kind schema.GroupVersionResource, err error) bool {
 	return (kind == serviceAccounts || kind == limitRanges) && apierrors.IsForbidden(err)
 }
 
-func (c *connection) neededRights() []right {
+func (c *clusterConnection) neededRights() []right {
 	if c.monitor == nil {
 		return requiredRights
 	}
@@ -57,7 +57,7 @@ func (c *connection) neededRights() []right {
 }
 
 // missingRights returns a problem for each resource on which the credentials lack one of the required verbs.
-func (c *connection) missingRights(ctx context.Context, rights []right) ([]*Problem, error) {
+func (c *clusterConnection) missingRights(ctx context.Context, rights []right) ([]*Problem, error) {
 	problems := make([]*Problem, len(rights))
 	var reviews errgroup.Group
 	for i, r := range rights {
@@ -74,7 +74,7 @@ func (c *connection) missingRights(ctx context.Context, rights []right) ([]*Prob
 	return slices.DeleteFunc(problems, func(p *Problem) bool { return p == nil }), err
 }
 
-func (c *connection) missingVerbs(ctx context.Context, r right) ([]string, error) {
+func (c *clusterConnection) missingVerbs(ctx context.Context, r right) ([]string, error) {
 	base, sub, _ := strings.Cut(r.resource, "/")
 	var missing []string
 	for verb := range strings.FieldsSeq(r.verbs) {

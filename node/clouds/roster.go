@@ -16,24 +16,24 @@ import (
 // keepUnusedMembersFor is how long a member's account outlives its last token.
 const keepUnusedMembersFor = 31 * 24 * time.Hour
 
-// roster has the service accounts of one cloud's users in one Kubernetes cluster. Each user who logs in with tokens has an account
+// accountRoster has the service accounts of one cloud's users in one Kubernetes cluster. Each user who logs in with tokens has an account
 // in the plan. A team also has one for each member, and only Kubernetes knows those. A nil roster has no accounts.
-type roster struct {
+type accountRoster struct {
 	view *fsm.View
 	now  time.Time
 	// planned has the account of each user who logs in with tokens, and barred those of them whose person is suspended.
-	planned map[string]string
-	barred  map[string]bool
+	planned   map[string]string
+	suspended map[string]bool
 	// teams has the user for each value of certificate.LabelTeam.
 	teams map[string]string
-	// members has the accounts of each user that is a team, once [roster.addMembers] was called.
+	// members has the accounts of each user that is a team, once [accountRoster.addMembers] was called.
 	members map[string][]string
 }
 
-// newRoster needs the row that tracks the cloud's objects (the main row), and not that of an additional user.
-func newRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *roster {
-	r := &roster{
-		view: view, now: now, planned: make(map[string]string), barred: make(map[string]bool),
+// newAccountRoster needs the row that tracks the cloud's objects (the main row), and not that of an additional user.
+func newAccountRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *accountRoster {
+	r := &accountRoster{
+		view: view, now: now, planned: make(map[string]string), suspended: make(map[string]bool),
 		teams: make(map[string]string), members: make(map[string][]string),
 	}
 	for _, u := range fsm.PlannedSettings(view.Cloud(main.GetProject(), main.GetCloud())).GetUsers() {
@@ -44,7 +44,7 @@ func newRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *roster {
 		account := AccountName(view, row)
 		r.planned[u.GetName()] = account
 		if view.IsSuspended(u.GetIdentity().GetEmail(), u.GetIdentity().GetSubject()) {
-			r.barred[account] = true
+			r.suspended[account] = true
 		}
 		if u.GetIdentity().GetGroup() != "" {
 			r.teams[teamLabel(view, row)] = u.GetName()
@@ -54,23 +54,23 @@ func newRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *roster {
 }
 
 func teamLabel(view *fsm.View, row *fsmpb.Certificate) string {
-	return owner(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
+	return ownerOf(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
 }
 
 // accountsOf reports whether a user logs in with tokens, and returns its account in the plan and those of its members.
-func (r *roster) accountsOf(user string) (planned, members []string, withTokens bool) {
+func (r *accountRoster) accountsOf(user string) (planned, members []string, withTokens bool) {
 	if r == nil {
 		return nil, nil, false
 	}
 	account, withTokens := r.planned[user]
-	if withTokens && !r.barred[account] {
+	if withTokens && !r.suspended[account] {
 		planned = []string{account}
 	}
 	return planned, r.members[user], withTokens
 }
 
 // names returns the accounts of all users and members.
-func (r *roster) names() map[string]bool {
+func (r *accountRoster) names() map[string]bool {
 	names := make(map[string]bool)
 	for user := range r.planned {
 		planned, members, _ := r.accountsOf(user)
@@ -83,7 +83,7 @@ func (r *roster) names() map[string]bool {
 
 // teamOf returns the user whose rights an account must have as a member, or "". The name must agree with the label, because a
 // name cannot be changed: a user who may label accounts cannot move her own into another team.
-func (r *roster) teamOf(account metav1.Object) string {
+func (r *accountRoster) teamOf(account metav1.Object) string {
 	team := account.GetLabels()[certificate.LabelTeam]
 	if r.teams[team] == "" || !strings.HasSuffix(account.GetName(), "."+team) || isOfSuspendedPerson(r.view, account) {
 		return ""
@@ -96,12 +96,12 @@ func (r *roster) teamOf(account metav1.Object) string {
 }
 
 func isOfSuspendedPerson(view *fsm.View, account metav1.Object) bool {
-	holder := holderOf(account)
+	holder := lastTokenHolder(account)
 	return view.IsSuspended(holder.Email, holder.Subject)
 }
 
 // addMembers adds those of the accounts that are members, and returns their names.
-func (r *roster) addMembers(accounts []metav1.Object) map[string]bool {
+func (r *accountRoster) addMembers(accounts []metav1.Object) map[string]bool {
 	added := make(map[string]bool)
 	for _, account := range accounts {
 		if user := r.teamOf(account); user != "" {
@@ -116,11 +116,11 @@ func (r *roster) addMembers(accounts []metav1.Object) map[string]bool {
 }
 
 // listAccounts returns our service accounts that match the requirements for labels, each of which begins with a comma.
-func (c *connection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
+func (c *clusterConnection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
 	return c.selectAccounts(ctx, c.selector+requirements)
 }
 
-func (c *connection) selectAccounts(ctx context.Context, selector string) ([]metav1.Object, error) {
+func (c *clusterConnection) selectAccounts(ctx context.Context, selector string) ([]metav1.Object, error) {
 	var accounts []metav1.Object
 	err := listAll("service accounts", selector, func(o metav1.ListOptions) (string, error) {
 		list, err := c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).List(ctx, o)
@@ -137,7 +137,7 @@ func (c *connection) selectAccounts(ctx context.Context, selector string) ([]met
 
 // readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to list them was lost, the cloud has
 // none, so that other access can still be withdrawn.
-func (c *connection) readMembers(ctx context.Context, r *roster, who certificate.Owner) (map[string]bool, error) {
+func (c *clusterConnection) readMembers(ctx context.Context, r *accountRoster, who certificate.Owner) (map[string]bool, error) {
 	if len(r.teams) == 0 {
 		return r.addMembers(nil), nil
 	}

@@ -16,18 +16,18 @@ type route interface {
 	check(ctx context.Context, r *Report, mover *fsmpb.Caller) error
 	// connection returns the connection to the API server, or the reason why there is none. Both results are zero during the
 	// first attempt to connect.
-	connection() (*connection, reason)
+	connection() (*clusterConnection, reason)
 }
 
 type (
 	// directRoute connects to the API server with the registered kubeconfig.
-	directRoute struct{ *worker }
+	directRoute struct{ *clusterWorker }
 	// rsyncRoute applies the objects through EMCO's rsync.
-	rsyncRoute struct{ *worker }
+	rsyncRoute struct{ *clusterWorker }
 )
 
 // routeIn returns the route that the worker must use, according to the cluster's registration in view.
-func (w *worker) routeIn(view *fsm.View) route {
+func (w *clusterWorker) routeIn(view *fsm.View) route {
 	if rsyncOf(view, w.key) != nil {
 		return rsyncRoute{w}
 	}

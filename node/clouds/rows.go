@@ -16,7 +16,7 @@ type rowKey struct {
 	user                      uint64 // user is 0 for the main row. In a user's row, it is the generation of the user's key.
 }
 
-func keyOf(row *fsmpb.Certificate) rowKey {
+func rowKeyOf(row *fsmpb.Certificate) rowKey {
 	key := rowKey{project: row.GetProject(), cloud: row.GetCloud(), reference: row.GetReference()}
 	if row.GetUserOnly() {
 		key.user = row.GetGeneration()
@@ -32,9 +32,9 @@ func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
 
 func (k rowKey) String() string { return k.project + "/" + k.cloud + "/" + k.reference }
 
-// owner identifies the logical cloud and cluster reference that row tracks. The Kubernetes objects that are created for them
+// ownerOf identifies the logical cloud and cluster reference that row tracks. The Kubernetes objects that are created for them
 // get their names and labels from this identity.
-func owner(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
+func ownerOf(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
 	return certificate.Owner{
 		ClusterID: view.Meta().GetClusterId(), Project: row.GetProject(), Cloud: row.GetCloud(),
 		Reference: row.GetReference(), Generation: row.GetGeneration(),
@@ -82,12 +82,12 @@ func wantsRemoval(row *fsmpb.Certificate) bool { return row.GetRemoving() && !ro
 // certificate's lifetime. renewAt adds a jitter of up to 5% of the lifetime, so that certificates that were issued together
 // are not renewed together.
 func renewAt(row *fsmpb.Certificate) time.Time {
-	spread := (row.GetNotAfterWallMs() - row.GetNotBeforeWallMs()) / 20
+	maxJitter := (row.GetNotAfterWallMs() - row.GetNotBeforeWallMs()) / 20
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(keyOf(row).String() + row.GetSerial()))
+	_, _ = h.Write([]byte(rowKeyOf(row).String() + row.GetSerial()))
 	later := int64(0)
-	if spread > 0 {
-		later = int64(h.Sum64() % uint64(spread)) //nolint:gosec // less than spread
+	if maxJitter > 0 {
+		later = int64(h.Sum64() % uint64(maxJitter)) //nolint:gosec // less than maxJitter
 	}
 	return time.UnixMilli(row.GetRenewWallMs() + later)
 }

@@ -155,7 +155,7 @@ func testRsyncSharedNamespace(t *testing.T, s emco) {
 	s.terminate("d")
 	s.awaitTerminated("d")
 	direct := must(leader.worker(t.Context(), clusterKey{"direct", "twin"}))(t)
-	require.NoError(t, direct.checkDrift(t.Context(), must(direct.connected(t.Context()))(t)))
+	require.NoError(t, direct.checkDrift(t.Context(), must(direct.awaitConnection(t.Context()))(t)))
 	require.Len(t, s.found().policyObjects, 3)
 	s.requireAccess("user")
 	s.terminate("c")

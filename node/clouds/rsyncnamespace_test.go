@@ -83,7 +83,7 @@ func testRsyncAfterUpgrade(t *testing.T, s emco) {
 	client := must(rsync.Dial(t.Context(), &rsync.Config{Address: s.rsync.Address, EtcdEndpoints: []string{s.etcd}}))(t)
 	defer client.Close()
 	cluster := must(client.Claim(t.Context(), s.id(), provider, clusterName(0), func() error { return nil }))(t)
-	cluster.Pause = s.cfg.pauseAfter
+	cluster.Pause = s.cfg.backoffAfter
 	slot := "namespace " + s.namespace("c")
 	old := &rsync.Context{Record: rsync.Record{
 		ID: rsync.ID(s.id(), "provider/k0", slot, []any(nil)), Slot: slot, Version: rsync.ID(labels, s.row("c", 0).GetWanted()),

@@ -22,9 +22,9 @@ const (
 	kindLimitRange      = "LimitRange"
 )
 
-func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...any) *rsync.Context {
+func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, content ...any) *rsync.Context {
 	return &rsync.Context{Record: rsync.Record{
-		ID:      rsync.ID(p.view.Meta().GetClusterId(), p.worker.key.String(), slot, content),
+		ID:      rsync.ID(it.view.Meta().GetClusterId(), it.worker.key.String(), slot, content),
 		Project: row.GetProject(), Cloud: row.GetCloud(), Generation: row.GetGeneration(), Slot: slot,
 	}}
 }
@@ -34,42 +34,42 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 //
 // The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across revisions. Whether we created the
 // namespace is stored under that ID, and a new ID would lose this fact.
-func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
+func (it *rsyncIteration) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result combinedProgress) {
 	wanted := newNamespaceMeta()
 	revision := uint64(0)
 	for _, row := range rows {
-		wanted.add(plannedMeta(cloudOf(p.view, row)))
+		wanted.add(plannedMeta(cloudOf(it.view, row)))
 		revision = max(revision, row.GetWanted())
 	}
-	r := p.newContext(nil, "namespace "+name).Record
+	r := it.newContext(nil, "namespace "+name).Record
 	r.Version = rsync.ID(wanted.labels, revision)
 	if len(wanted.annotations) > 0 { // Other namespaces keep the version that earlier releases gave them.
 		r.Version = rsync.ID(r.Version, wanted.annotations)
 	}
-	p.wanted[r.ID] = true
-	if p.err != nil {
-		return r.ID, stage{open: true}
+	it.wanted[r.ID] = true
+	if it.err != nil {
+		return r.ID, combinedProgress{unfinished: true}
 	}
-	progress, err := p.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{Name: name, Labels: wanted.labels, Annotations: wanted.annotations})
+	progress, err := it.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{Name: name, Labels: wanted.labels, Annotations: wanted.annotations})
 	for _, row := range rows {
-		own := plannedMeta(cloudOf(p.view, row))
-		p.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
+		own := plannedMeta(cloudOf(it.view, row))
+		it.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
 			rsyncRemarks(remarkOnLabels, "label", own.labels, wanted.labels, progress.Labels),
 			rsyncRemarks(remarkOnAnnotations, "annotate", own.annotations, wanted.annotations, progress.Annotations),
 		)
 	}
-	return r.ID, p.note(progress, err)
+	return r.ID, it.recordProgress(progress, err)
 }
 
 // rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its namespace, and with those that were
 // set. verb is kubectl's command for them.
 func rsyncRemarks(remark func(string, map[string]string) []string, verb string, own, all, set map[string]string) []string {
 	why := ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl " + verb + ")"
-	others := differing(own, all)
+	others := differingLabels(own, all)
 	return slices.Concat(
-		remark("are not set"+why, without(differing(own, set), others)),
-		remark("are not removed"+why, without(set, all)),
-		remark(overruled, others),
+		remark("are not set"+why, withoutKeysOf(differingLabels(own, set), others)),
+		remark("are not removed"+why, withoutKeysOf(set, all)),
+		remark(overruledRemark, others),
 	)
 }
 
@@ -78,8 +78,8 @@ func rsyncRemarks(remark func(string, map[string]string) []string, verb string, 
 //
 // Each revision of the plan gets new AppContexts, and each object's name ends with the ID of its AppContext. So a delayed
 // call for an old AppContext cannot touch a current object.
-func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
-	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row), nil)
+func (it *rsyncIteration) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
+	list, err := policyObjects(ownerOf(it.view, row), cloudOf(it.view, row), nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -89,7 +89,7 @@ func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsyn
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		objects := byName[name]
-		c := p.newContext(row, objects[0].Kind+" "+path.Join(objects[0].Metadata.Namespace, name), objects, row.GetWanted())
+		c := it.newContext(row, objects[0].Kind+" "+path.Join(objects[0].Metadata.Namespace, name), objects, row.GetWanted())
 		for _, o := range objects {
 			o.Metadata.Name += "-" + c.ID
 			o.Metadata.Labels[certificate.LabelManagedBy] = managedThroughRsync
@@ -111,19 +111,19 @@ func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(ki
 
 // installLimit installs one of a cloud's ResourceQuotas, or the LimitRange that sets its default resources. It creates a new
 // object, unless replaceBlocked has chosen an old object to patch instead.
-func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespace stage) stage {
+func (it *rsyncIteration) installLimit(ctx context.Context, c *rsync.Context, namespace combinedProgress) combinedProgress {
 	name := cloudName{c.Project, c.Cloud}
-	old, inPlace := p.replaced[c.ID]
+	old, inPlace := it.replaced[c.ID]
 	if inPlace {
 		c = c.InPlaceOf(old)
 		object, kind, _ := strings.Cut(c.Resources[0], "+")
-		p.remarks[name] = append(p.remarks[name], "rsync could not create another "+kind+" and patched "+object+
+		it.remarks[name] = append(it.remarks[name], "rsync could not create another "+kind+" and patched "+object+
 			"; it does not report whether the cluster accepts a patch: check it with kubectl")
 	}
-	result := p.install(ctx, c, namespace)
-	p.limiting[c.Slot] = result.open
-	if !inPlace && result.why.code != "" && p.cluster.Has(c.ID) {
-		p.blocked = append(p.blocked, c)
+	result := it.install(ctx, c, namespace)
+	it.pendingLimits[c.Slot] = result.unfinished
+	if !inPlace && result.why.code != "" && it.cluster.Has(c.ID) {
+		it.blocked = append(it.blocked, c)
 	}
 	return result
 }
@@ -132,17 +132,17 @@ func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespac
 // of quotas. Instead of creating such an object, it patches an obsolete object of the same cloud and kind. It does not
 // delete the obsolete object to make room, because that would leave the namespace without limits. Patching is only a
 // fallback, because rsync reports success even if the cluster rejects a patch.
-func (p *rsyncPass) replaceBlocked(ctx context.Context) {
-	for _, c := range p.blocked {
+func (it *rsyncIteration) replaceBlocked(ctx context.Context) {
+	for _, c := range it.blocked {
 		_, kind, _ := strings.Cut(c.Resources[0], "+")
-		for _, r := range slices.DeleteFunc(p.cluster.Records(), func(r rsync.Record) bool { return !p.isReplaceable(&r, c) || !r.Has(kind) }) {
-			if p.err != nil {
+		for _, r := range slices.DeleteFunc(it.cluster.Records(), func(r rsync.Record) bool { return !it.isReplaceable(&r, c) || !r.Has(kind) }) {
+			if it.err != nil {
 				return
 			}
 			var exists bool
-			exists, p.err = p.cluster.Exists(ctx, r.ID)
+			exists, it.err = it.cluster.Exists(ctx, r.ID)
 			if exists {
-				p.install(ctx, c.InPlaceOf(r), stage{})
+				it.install(ctx, c.InPlaceOf(r), combinedProgress{})
 				break
 			}
 		}
@@ -152,7 +152,7 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 // isReplaceable reports whether the old AppContext r may be overwritten with the new quota or limit range in c. It requires
 // that r is obsolete and belongs to the same cloud. If r is an earlier revision of c, that is enough. If r holds a different
 // limit, r must stay in force for as long as its own successor waits to be applied.
-func (p *rsyncPass) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
-	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
-		(r.Slot == c.Slot || !p.limiting[r.Slot])
+func (it *rsyncIteration) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
+	return !it.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
+		(r.Slot == c.Slot || !it.pendingLimits[r.Slot])
 }

@@ -38,8 +38,8 @@ func (w rsyncRoute) run(ctx context.Context) {
 			continue
 		}
 		w.noteRsync(ctx, explain(err))
-		for until := time.Now().Add(w.cfg.pauseAfter(failures)); w.usesRsync(ctx, via) && time.Now().Before(until); {
-			w.passiveTasks(w.session.View())
+		for until := time.Now().Add(w.cfg.backoffAfter(failures)); w.usesRsync(ctx, via) && time.Now().Before(until); {
+			w.syncTasks(w.session.View())
 			sleep.UnlessCalled(ctx, time.Until(until), w.wake)
 		}
 	}
@@ -64,10 +64,10 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	if err != nil {
 		return 0, rsyncError(err)
 	}
-	cluster.Pause = w.cfg.pauseAfter
+	cluster.Pause = w.cfg.backoffAfter
 	for claimed, checked := time.Now(), time.Now(); w.usesRsync(ctx, via); worked = time.Since(claimed) {
 		began := time.Now()
-		p := newRsyncPass(w, cluster)
+		p := newRsyncIteration(w, cluster)
 		if began.Sub(checked) >= healthEvery {
 			checked = began
 			p.err = cluster.Check(ctx)
@@ -88,7 +88,7 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 }
 
 func (w rsyncRoute) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Client, error) {
-	text, err := w.cfg.Secrets.open(seal.KindRsync, w.key.provider, via.GetSealed())
+	text, err := w.cfg.Secrets.decrypt(seal.KindRsync, w.key.provider, via.GetSealed())
 	if err != nil {
 		return nil, err
 	}
@@ -117,30 +117,30 @@ func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 		w.setUnreachable(nil, why)
 	} else {
 		w.mu.Lock()
-		w.link.ready = true
-		w.link.unreachable = reason{}
+		w.connState.ready = true
+		w.connState.unreachable = reason{}
 		w.mu.Unlock()
-		w.controller.metrics.reach(w.key, true)
+		w.controller.metrics.setReachable(w.key, true)
 	}
 	w.recordHealth(ctx, rsyncVersion, why)
 }
 
-// passiveTasks updates w.tasks to match the work that the replicated state requires in this Kubernetes cluster, and returns
-// the tasks. Unlike directRoute.assign, it starts no goroutine for a new task.
-func (w rsyncRoute) passiveTasks(view *fsm.View) []*task {
+// syncTasks updates w.tasks to match the work that the replicated state requires in this Kubernetes cluster, and returns
+// the tasks. Unlike directRoute.syncTasks, it starts no goroutine for a new task.
+func (w rsyncRoute) syncTasks(view *fsm.View) []*cloudTask {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wanted := w.wantedLocked(view)
-	maps.DeleteFunc(w.tasks, func(key taskKey, _ *task) bool { return !wanted[key] })
+	maps.DeleteFunc(w.tasks, func(key taskKey, _ *cloudTask) bool { return !wanted[key] })
 	for key := range wanted {
 		if w.tasks[key] == nil {
-			w.tasks[key] = &task{worker: w.worker, key: key, began: time.Now()}
+			w.tasks[key] = &cloudTask{worker: w.clusterWorker, key: key, began: time.Now()}
 		}
 	}
 	return slices.Collect(maps.Values(w.tasks))
 }
 
-func (w rsyncRoute) connection() (*connection, reason) {
+func (w rsyncRoute) connection() (*clusterConnection, reason) {
 	return nil, reason{CodeUnreachable, "only rsync connects to cluster " + w.key.String()}
 }
 
@@ -156,7 +156,7 @@ func (w rsyncRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) e
 	r.Version = rsyncVersion
 	r.Notes = append(r.Notes, "only rsync and etcd were tested; EMCO must know the cluster as "+w.key.String()+
 		", and its monitor must run there")
-	if h := w.registered().GetHealth(); h.GetCode() == CodeUnreachable {
+	if h := w.registration().GetHealth(); h.GetCode() == CodeUnreachable {
 		return reasonErrorf(h.GetCode(), "%s", h.GetDetail())
 	}
 	return nil

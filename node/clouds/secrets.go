@@ -36,8 +36,8 @@ func (s *Secrets) PutCluster(
 ) (*fsmpb.Object, error) {
 	cluster := put.GetObject().GetCluster()
 	id := seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName())
-	return s.put(ctx, seal.KindKubeconfig, id, kubeconfig, func(sealed []byte) *fsmpb.Command {
-		cluster.Sealed = sealed
+	return s.put(ctx, seal.KindKubeconfig, id, kubeconfig, func(encrypted []byte) *fsmpb.Command {
+		cluster.Sealed = encrypted
 		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)}
 	})
 }
@@ -48,21 +48,21 @@ func (s *Secrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
 	provider := put.GetObject().GetProvider()
-	return s.put(ctx, seal.KindRsync, provider.GetMetadata().GetName(), config, func(sealed []byte) *fsmpb.Command {
-		provider.Rsync.Sealed = sealed
+	return s.put(ctx, seal.KindRsync, provider.GetMetadata().GetName(), config, func(encrypted []byte) *fsmpb.Command {
+		provider.Rsync.Sealed = encrypted
 		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(put)}
 	})
 }
 
 func (s *Secrets) put(
-	ctx context.Context, kind, id string, secret []byte, command func(sealed []byte) *fsmpb.Command,
+	ctx context.Context, kind, id string, secret []byte, command func(encrypted []byte) *fsmpb.Command,
 ) (*fsmpb.Object, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		sealed, err := ring.Seal(kind, id, secret)
+		encrypted, err := ring.Seal(kind, id, secret)
 		if err != nil {
 			return nil, err
 		}
-		return command(sealed), nil
+		return command(encrypted), nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("register %s: %w", id, err)
@@ -77,7 +77,7 @@ func (s *Secrets) put(
 // Kubeconfig decrypts the canonical kubeconfig of a Kubernetes cluster. The caller must clear it.
 // Errors wrap [node.ErrSealed].
 func (s *Secrets) Kubeconfig(_ context.Context, cluster *fsmpb.KubernetesCluster) ([]byte, error) {
-	return s.open(seal.KindKubeconfig, seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName()), cluster.GetSealed())
+	return s.decrypt(seal.KindKubeconfig, seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName()), cluster.GetSealed())
 }
 
 // CloudKey decrypts the key of a cloud's current generation (PKCS#8, DER). The caller must clear
@@ -87,23 +87,23 @@ func (s *Secrets) CloudKey(_ context.Context, cloud *fsmpb.LogicalCloud) ([]byte
 	if cloud.GetKey() == nil {
 		return nil, fmt.Errorf("%s: %w", id, ErrNoKey)
 	}
-	return s.open(seal.KindCloudKey, id, cloud.GetKey().GetSealed())
+	return s.decrypt(seal.KindCloudKey, id, cloud.GetKey().GetSealed())
 }
 
-func (s *Secrets) open(kind, id string, sealed []byte) ([]byte, error) {
-	ring, err := s.ring(s.node.View())
+func (s *Secrets) decrypt(kind, id string, encrypted []byte) ([]byte, error) {
+	ring, err := s.keyring(s.node.View())
 	if err != nil {
 		return nil, err
 	}
-	plain, err := ring.Open(kind, id, sealed)
+	plain, err := ring.Open(kind, id, encrypted)
 	if err != nil {
 		return nil, fmt.Errorf("%w: open %s %s: %w", node.ErrSealed, kind, id, err)
 	}
 	return plain, nil
 }
 
-// ring returns the keyring; errors wrap node.ErrSealed.
-func (s *Secrets) ring(view *fsm.View) (*seal.Keyring, error) {
+// keyring returns the keyring; errors wrap node.ErrSealed.
+func (s *Secrets) keyring(view *fsm.View) (*seal.Keyring, error) {
 	ring, err := s.sealer.Keyring(view)
 	switch {
 	case err == nil:

@@ -29,7 +29,7 @@ func (s *scene) approved(but string) *certificates.CertificateSigningRequest {
 	var found *certificates.CertificateSigningRequest
 	s.eventually(func() bool {
 		list, err := s.admin(0).CertificatesV1().CertificateSigningRequests().List(s.t.Context(),
-			metav1.ListOptions{LabelSelector: ownedBy(s.id())})
+			metav1.ListOptions{LabelSelector: ownerSelector(s.id())})
 		require.NoError(s.t, err)
 		for i := range list.Items {
 			if list.Items[i].Name != but && len(list.Items[i].Status.Conditions) > 0 && len(list.Items[i].Status.Certificate) == 0 {

@@ -19,7 +19,8 @@ import (
 // the 10 seconds for which an API server caches its check.
 const unbindTimeout = 2 * time.Second
 
-// Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster.
+// Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster. A sweep is a
+// drift check that runs at once to delete the accounts of suspended people.
 type Sweep struct {
 	Provider, Cluster string
 	// Deleted counts the service accounts.
@@ -42,29 +43,29 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 // SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note has succeeded. So what the
 // accounts say about a person is not lost with a leader that dies.
 func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, note NoteHolders) []Sweep {
-	var sweeps []Sweep
+	var results []Sweep
 	history := newIdentityHistory(view)
 	for cluster := range view.AllKubernetesClusters() {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		rows := slices.Collect(view.CertificatesOn(key.provider, key.name))
 		if rsyncOf(view, key) == nil && slices.ContainsFunc(rows, history.mayHaveTokens) {
-			sweeps = append(sweeps, Sweep{Provider: key.provider, Cluster: key.name})
+			results = append(results, Sweep{Provider: key.provider, Cluster: key.name})
 		}
 	}
 	var all sync.WaitGroup
-	for i := range sweeps {
+	for i := range results {
 		all.Go(func() {
-			if err := c.sweep(ctx, &sweeps[i], note); err != nil {
-				sweeps[i].Problem = problemOf(err)
+			if err := c.deleteSuspendedAccounts(ctx, &results[i], note); err != nil {
+				results[i].Problem = problemOf(err)
 			}
 		})
 	}
 	all.Wait()
-	return sweeps
+	return results
 }
 
-// sweep runs a drift check, and then checks the accounts that remain.
-func (c *Controller) sweep(ctx context.Context, s *Sweep, note NoteHolders) error {
+// deleteSuspendedAccounts runs a drift check, and then checks the accounts that remain.
+func (c *Controller) deleteSuspendedAccounts(ctx context.Context, s *Sweep, note NoteHolders) error {
 	key := clusterKey{s.Provider, s.Cluster}
 	conn, _, err := c.connection(ctx, key)
 	if err != nil {
@@ -102,14 +103,14 @@ func (c *Controller) sweep(ctx context.Context, s *Sweep, note NoteHolders) erro
 
 func holdersOf(accounts []metav1.Object) (holders []Person) {
 	for _, account := range accounts {
-		if holder := holderOf(account); holder.Subject != "" {
+		if holder := lastTokenHolder(account); holder.Subject != "" {
 			holders = append(holders, holder)
 		}
 	}
 	return holders
 }
 
-func (w *worker) allAccounts(ctx context.Context, c *connection) ([]metav1.Object, error) {
+func (w *clusterWorker) allAccounts(ctx context.Context, c *clusterConnection) ([]metav1.Object, error) {
 	needsAccounts := false
 	for row := range w.session.View().CertificatesOn(w.key.provider, w.key.name) {
 		needsAccounts = needsAccounts || row.GetAccountRevision() != 0
@@ -121,18 +122,18 @@ func (w *worker) allAccounts(ctx context.Context, c *connection) ([]metav1.Objec
 	return accounts, err
 }
 
-func (w *worker) onlySuspended(accounts []metav1.Object) []metav1.Object {
+func (w *clusterWorker) onlySuspended(accounts []metav1.Object) []metav1.Object {
 	view := w.session.View()
 	barred := make(map[string]bool)
 	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
 		if !row.GetUserOnly() {
-			maps.Copy(barred, newRoster(view, row, w.cfg.Now()).barred)
+			maps.Copy(barred, newAccountRoster(view, row, w.cfg.Now()).suspended)
 		}
 	}
 	return slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) })
 }
 
-func (w *worker) awaitReapplied(ctx context.Context) {
+func (w *clusterWorker) awaitReapplied(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, unbindTimeout)
 	defer cancel()
 	for {

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestOnlyClustersThatCanHaveTokensOfPeopleAreSwept(t *testing.T) {
+func TestOnlyClustersThatCanHaveTokensOfPeopleAreChecked(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
 	s.registerText(clusterName(0), []byte(`{apiVersion: v1, kind: Config, current-context: k,

@@ -26,11 +26,11 @@ type taskKey struct {
 	generation uint64
 }
 
-// task does one job for a logical cloud in one Kubernetes cluster: it gets a certificate issued, applies objects or removes
+// cloudTask does one job for a logical cloud in one Kubernetes cluster: it gets a certificate issued, applies objects or removes
 // objects. It retries until it is done. A task belongs to one generation of the cloud. Instantiating the cloud or rotating its
 // key begins a new generation.
-type task struct {
-	worker            *worker
+type cloudTask struct {
+	worker            *clusterWorker
 	key               taskKey
 	cancel            context.CancelFunc
 	began             time.Time
@@ -48,13 +48,13 @@ type task struct {
 }
 
 // run retries until nothing is left to do or ctx ends.
-func (t *task) run(ctx context.Context) {
+func (t *cloudTask) run(ctx context.Context) {
 	w := t.worker
-	try := map[taskKind]func(context.Context, *connection) error{
-		taskCertificate: t.certify, taskObjects: t.apply, taskRemoval: t.remove,
+	try := map[taskKind]func(context.Context, *clusterConnection) error{
+		taskCertificate: t.obtainCertificate, taskObjects: t.apply, taskRemoval: t.remove,
 	}[t.key.kind]
 	for failures := 1; ctx.Err() == nil; failures++ {
-		c, err := w.connected(ctx)
+		c, err := w.awaitConnection(ctx)
 		if err != nil {
 			return
 		}
@@ -83,14 +83,14 @@ func (t *task) run(ctx context.Context) {
 		if explain(err).code == CodeNamespaceTerminating {
 			failures = min(failures, 2) // Keep the backoff short while Kubernetes deletes the namespace.
 		}
-		if !t.pause(ctx, t.pauseAfter(failures), wake) {
+		if !t.pause(ctx, t.backoffAfter(failures), wake) {
 			failures = 0
 		}
 	}
 }
 
-func (t *task) pauseAfter(failures int) time.Duration {
-	pause := t.worker.cfg.pauseAfter(failures)
+func (t *cloudTask) backoffAfter(failures int) time.Duration {
+	pause := t.worker.cfg.backoffAfter(failures)
 	// Retry at least as often as the periodic drift check runs. That check skips a logical cloud until all its objects have
 	// been applied. Until then, only this task's retries repair objects that another party has changed.
 	if t.key.kind == taskObjects {
@@ -100,7 +100,7 @@ func (t *task) pauseAfter(failures int) time.Duration {
 }
 
 // pause sleeps for d. It ends early if wake is ready, the plan changes or ctx ends, and reports whether the full time passed.
-func (t *task) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (byTime bool) {
+func (t *cloudTask) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (byTime bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -116,7 +116,7 @@ func (t *task) pause(ctx context.Context, d time.Duration, wake <-chan struct{})
 // planChangedLocked tells a task the latest revision of its cloud's plan, which lists the objects that should exist in
 // Kubernetes. If the revision is new to the task, the task's backoff ends, and any attempt to apply the previous revision is
 // interrupted.
-func (t *task) planChangedLocked(wanted uint64) {
+func (t *cloudTask) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
 	}
@@ -127,7 +127,7 @@ func (t *task) planChangedLocked(wanted uint64) {
 	t.endBackoff()
 }
 
-func (t *task) endBackoff() {
+func (t *cloudTask) endBackoff() {
 	select {
 	case t.planChanged <- struct{}{}:
 	default:
@@ -135,17 +135,17 @@ func (t *task) endBackoff() {
 }
 
 // setReason sets why the task waits.
-func (t *task) setReason(r reason) {
+func (t *cloudTask) setReason(r reason) {
 	t.worker.mu.Lock()
 	defer t.worker.mu.Unlock()
 	t.reason = r
 	if r.code != "" {
-		t.worker.waited[t.key.rowKey] = true
+		t.worker.rowsWithWaitReason[t.key.rowKey] = true
 	}
 }
 
 // setFirstReason sets why the task waits, unless it has a reason already.
-func (t *task) setFirstReason(r reason) {
+func (t *cloudTask) setFirstReason(r reason) {
 	t.worker.mu.Lock()
 	defer t.worker.mu.Unlock()
 	t.reason = cmp.Or(t.reason, r)
@@ -153,7 +153,7 @@ func (t *task) setFirstReason(r reason) {
 
 // recordResult writes the result of a task to the replicated state. Once the result is there, the worker sees that the task
 // is no longer needed. The flag t.recording keeps the worker from canceling the task before the task has logged its success.
-func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation) error {
+func (t *cloudTask) recordResult(ctx context.Context, o *fsmpb.CertificateObservation) error {
 	recording := func(yes bool) {
 		t.worker.mu.Lock()
 		defer t.worker.mu.Unlock()
@@ -166,13 +166,13 @@ func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation
 
 // current reads the task's logical cloud and its progress record (row) from the latest state. ok is false if the task is
 // obsolete: the cloud or the record was deleted, or the record has another generation, as after a key rotation.
-func (t *task) current() (view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, ok bool) {
+func (t *cloudTask) current() (view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, ok bool) {
 	view, row, cloud = t.worker.row(t.key.rowKey)
 	return view, row, cloud, row != nil && cloud != nil && row.GetGeneration() == t.key.generation
 }
 
 // needed reports whether the task still has something to do.
-func (t *task) needed() bool {
+func (t *cloudTask) needed() bool {
 	_, row, cloud, ok := t.current()
 	if !ok {
 		return false

@@ -10,7 +10,7 @@ import (
 // A plan that withdraws permissions is applied without waiting for the next retry.
 func TestChangedPlanEndsPause(t *testing.T) {
 	t.Parallel()
-	l := &task{planChanged: make(chan struct{}, 1), wanted: 1}
+	l := &cloudTask{planChanged: make(chan struct{}, 1), wanted: 1}
 	l.planChangedLocked(1)
 	require.Empty(t, l.planChanged, "it is the same plan")
 	l.planChangedLocked(2)

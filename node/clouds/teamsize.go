@@ -13,14 +13,14 @@ import (
 // CodeTooManyMembers is the [Problem] of a person who cannot join a cloud that has [MaxMembers]. Waiting does not help her.
 const CodeTooManyMembers = "too-many-members"
 
-// fullRemark begins a remark that is stored in the state, so it must not change.
-const fullRemark = "new members are refused: "
+// teamFullRemark begins a remark that is stored in the state, so it must not change.
+const teamFullRemark = "new members are refused: "
 
-func isFullRemark(remark string) bool { return strings.HasPrefix(remark, fullRemark) }
+func isTeamFullRemark(remark string) bool { return strings.HasPrefix(remark, teamFullRemark) }
 
 // IsFull reports whether a cloud has [MaxMembers] in the cluster of its main row.
 func IsFull(main *fsmpb.Certificate) bool {
-	return slices.ContainsFunc(main.GetRemarks(), isFullRemark)
+	return slices.ContainsFunc(main.GetRemarks(), isTeamFullRemark)
 }
 
 // TeamSizes returns how many members of each team have an account in the cluster of a cloud's main row, by the team's user. It
@@ -35,26 +35,26 @@ func (c *Controller) TeamSizes(main *fsmpb.Certificate) map[string]int {
 	return w.teamSizesOf(main)
 }
 
-func (w *worker) teamSizesOf(main *fsmpb.Certificate) map[string]int {
+func (w *clusterWorker) teamSizesOf(main *fsmpb.Certificate) map[string]int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.teamSizes[keyOf(main)]
+	return w.teamSizes[rowKeyOf(main)]
 }
 
-func (w *worker) countMembers(main *fsmpb.Certificate, accounts *roster) {
+func (w *clusterWorker) countMembers(main *fsmpb.Certificate, accounts *accountRoster) {
 	sizes := make(map[string]int)
 	for _, user := range accounts.teams {
 		sizes[user] = len(accounts.members[user])
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.teamSizes, keyOf(main))
+	delete(w.teamSizes, rowKeyOf(main))
 	if len(sizes) > 0 {
-		w.teamSizes[keyOf(main)] = sizes
+		w.teamSizes[rowKeyOf(main)] = sizes
 	}
 }
 
-func (w *worker) fullRemarks(main *fsmpb.Certificate) []string {
+func (w *clusterWorker) teamFullRemarks(main *fsmpb.Certificate) []string {
 	total := 0
 	for _, size := range w.teamSizesOf(main) {
 		total += size
@@ -62,5 +62,5 @@ func (w *worker) fullRemarks(main *fsmpb.Certificate) []string {
 	if total < MaxMembers {
 		return nil
 	}
-	return []string{fmt.Sprintf("%sthe teams have reached the limit of %d members: give a team a cloud of its own", fullRemark, MaxMembers)}
+	return []string{fmt.Sprintf("%sthe teams have reached the limit of %d members: give a team a cloud of its own", teamFullRemark, MaxMembers)}
 }

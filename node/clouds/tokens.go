@@ -36,7 +36,7 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	return conn.token(ctx, view, row, AccountName(view, row))
 }
 
-func (c *connection) token(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, account string) (string, error) {
+func (c *clusterConnection) token(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, account string) (string, error) {
 	cloud := cloudOf(view, row)
 	seconds := cmp.Or(int64(cloud.GetExpirationSeconds()), tokenSeconds)
 	if fsm.HasIdentity(cloud, row.GetGeneration()) {
@@ -50,7 +50,7 @@ func (c *connection) token(ctx context.Context, view *fsm.View, row *fsmpb.Certi
 }
 
 // applyAccount applies a service account. It creates AccountNamespace if necessary; that namespace is never deleted.
-func (c *connection) applyAccount(ctx context.Context, account *kubeclient.ApplyConfiguration) error {
+func (c *clusterConnection) applyAccount(ctx context.Context, account *kubeclient.ApplyConfiguration) error {
 	_, err := c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
 	if !apierrors.IsNotFound(err) {
 		return err
@@ -67,7 +67,7 @@ func (c *connection) applyAccount(ctx context.Context, account *kubeclient.Apply
 }
 
 // tryToken logs in with a token of the service account checkUser. That account has no permissions, and is never deleted.
-func (c *connection) tryToken(ctx context.Context) error {
+func (c *clusterConnection) tryToken(ctx context.Context) error {
 	token, err := c.core.Token(ctx, AccountNamespace, checkUser, certificate.MinExpirationSeconds)
 	if apierrors.IsNotFound(err) {
 		meta := kubeclient.ApplyMeta{Name: checkUser, Namespace: AccountNamespace}

@@ -17,7 +17,7 @@ const (
 
 // reportReasons keeps the replicated state informed of why clouds cannot make progress in this cluster. It writes only the
 // reasons that have changed.
-func (w *worker) reportReasons(ctx context.Context) {
+func (w *clusterWorker) reportReasons(ctx context.Context) {
 	for sleep.UnlessCalled(ctx, reportEvery, nil) {
 		if list := w.unreportedReasons(); len(list) > 0 {
 			if err := w.observer.observe(ctx, list...); err != nil && ctx.Err() == nil {
@@ -29,7 +29,7 @@ func (w *worker) reportReasons(ctx context.Context) {
 
 // unreportedReasons works out why each logical cloud is currently waiting in this Kubernetes cluster. It returns an update
 // (an observation) wherever the replicated state shows a different reason.
-func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
+func (w *clusterWorker) unreportedReasons() []*fsmpb.CertificateObservation {
 	view := w.session.View()
 	now := time.Now()
 	var list []*fsmpb.CertificateObservation
@@ -42,7 +42,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	}
 	done := make(map[rowKey]bool)
 	add := func(row *fsmpb.Certificate) {
-		key := keyOf(row)
+		key := rowKeyOf(row)
 		if done[key] || len(list) == maxObservations {
 			return
 		}
@@ -57,7 +57,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
 		if settled && (why.code != row.GetCode() || why.detail != row.GetDetail()) {
 			w.reportedAt[key] = now
-			w.waited[key] = true
+			w.rowsWithWaitReason[key] = true
 			list = append(list, newObservation(row, kind, why))
 			if why.code != "" && why.code != row.GetCode() {
 				w.log.Warn("logical cloud waits", "certificate", key.String(), "code", why.code, "reason", why.detail)
@@ -81,16 +81,16 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 //
 // The records in seen may really be waiting, and are skipped. seen can be incomplete if list is full, but then nothing is
 // appended.
-func (w *worker) appendOutdatedLocked(
+func (w *clusterWorker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
-	for key := range w.waited {
+	for key := range w.rowsWithWaitReason {
 		switch row := w.rowIn(view, key); {
 		case len(list) == maxObservations:
 			return list
 		case seen[key]:
 		case row.GetCode() == "" || row.IsRefused():
-			delete(w.waited, key)
+			delete(w.rowsWithWaitReason, key)
 		default:
 			list = append(list, newObservation(row, fsmpb.CertificateObservation_KIND_WAITING, reason{}))
 		}
@@ -101,12 +101,12 @@ func (w *worker) appendOutdatedLocked(
 // otherClusterRowsLocked handles a registered address that now leads to a different Kubernetes cluster (CodeOtherCluster). It
 // calls add for each certificate record on which this wait reason must be set or cleared. Unlike other reasons, it is
 // reported even for logical clouds that have no work pending.
-func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
+func (w *clusterWorker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
 	if !w.otherClusterSeen {
 		return
 	}
-	is := w.link.unreachable.code == CodeOtherCluster
-	w.otherClusterSeen = is || !w.link.ready
+	is := w.connState.unreachable.code == CodeOtherCluster
+	w.otherClusterSeen = is || !w.connState.ready
 	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
 		if is || row.GetCode() == CodeOtherCluster {
 			w.otherClusterSeen = true
@@ -118,33 +118,33 @@ func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certific
 // waitReasonLocked returns why a logical cloud cannot make progress in this Kubernetes cluster. settled is false if the
 // cloud's tasks have no problem so far, but have only just begun and may still fail. The caller must not report such a
 // result.
-func (w *worker) waitReasonLocked(
+func (w *clusterWorker) waitReasonLocked(
 	row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time,
 ) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
 	kind = fsmpb.CertificateObservation_KIND_WAITING
 	why, began := w.tasksOf(row, now)
-	if w.link.unreachable.code != "" {
-		why = w.link.unreachable
+	if w.connState.unreachable.code != "" {
+		why = w.connState.unreachable
 	}
 	switch noKey := w.keys.reason(keyIDOf(cloud)); {
 	case row.GetRemoving() && why.code != "" && (row.GetCode() == CodeStuck || now.Sub(began) > w.cfg.StuckAfter):
-		return fsmpb.CertificateObservation_KIND_STUCK, stuck(why), true
+		return fsmpb.CertificateObservation_KIND_STUCK, stuckRemovalReason(why), true
 	case !row.GetRemoving() && noKey.code != "":
 		why = noKey
 	}
-	if _, repairing := w.drifted[keyOf(row)]; repairing && why.code == "" && repairFails(row) {
+	if _, repairing := w.drifted[rowKeyOf(row)]; repairing && why.code == "" && repairFails(row) {
 		return kind, why, false // Only its success ends a failure that a former leader has recorded.
 	}
-	clusterIsBack := w.link.ready && row.GetCode() == CodeOtherCluster
+	clusterIsBack := w.connState.ready && row.GetCode() == CodeOtherCluster
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || clusterIsBack
 }
 
 // tasksOf checks the running tasks for one certificate record (row): removal, issuing the certificate, and applying objects.
 // It returns the first wait reason in that order, and the start time of the oldest task.
-func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
+func (w *clusterWorker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
 	began = now
 	for _, kind := range []taskKind{taskRemoval, taskCertificate, taskObjects} {
-		t := w.tasks[taskKey{keyOf(row), kind, row.GetGeneration()}]
+		t := w.tasks[taskKey{rowKeyOf(row), kind, row.GetGeneration()}]
 		if t == nil {
 			continue
 		}
@@ -158,12 +158,12 @@ func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, beg
 	return why, began
 }
 
-// stuck returns the reason for a removal that has been failing for longer than StuckAfter.
-func stuck(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
+// stuckRemovalReason returns the reason for a removal that has been failing for longer than StuckAfter.
+func stuckRemovalReason(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
 
-// otherReason returns why t's sibling task is waiting, or the zero value if it is not. Issuing a cloud's certificate and
+// siblingReason returns why t's sibling task is waiting, or the zero value if it is not. Issuing a cloud's certificate and
 // applying its objects are separate tasks, but they share one wait reason in the replicated state.
-func (t *task) otherReason() reason {
+func (t *cloudTask) siblingReason() reason {
 	w := t.worker
 	w.mu.Lock()
 	defer w.mu.Unlock()

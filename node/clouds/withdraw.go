@@ -24,10 +24,10 @@ const parallelWithdrawals = 8
 // withdraw revokes the access that a logical cloud no longer grants. list has the objects that the Kubernetes cluster should
 // contain. Objects that grant access and are not in list are deleted. Those that are in list and already exist are updated,
 // because their old content may allow too much. withdraw returns the objects that remain to be applied.
-func (t *task) withdraw(
-	ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, left *leavers,
+func (t *cloudTask) withdraw(
+	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
 ) ([]policyObject, error) {
-	release, err := acquire(ctx, t.worker.withdrawals)
+	release, err := acquire(ctx, t.worker.withdrawalSlots)
 	if err != nil {
 		return nil, err
 	}
@@ -64,10 +64,10 @@ func inParallel[T any](list []T, do func(T) error) []error {
 	return errs
 }
 
-// settleFailedApply handles a role or binding that could not be applied, and returns the error that remains. An existing object
+// handleFailedApply handles a role or binding that could not be applied, and returns the error that remains. An existing object
 // stays if it allows nothing more than p, because an admission policy that refuses its change may also refuse its creation. Any
 // other is deleted and created again, which is also the only way to change the role of a binding.
-func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, left *leavers, failure error) error {
+func (c *clusterConnection) handleFailedApply(ctx context.Context, p *policyObject, left *obsoleteAccounts, failure error) error {
 	var found metav1.Object
 	var err error
 	switch p.resource {
@@ -84,23 +84,23 @@ func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, lef
 	}
 	switch {
 	case apierrors.IsNotFound(err):
-		return notAdmitted(p, failure)
+		return explainFailedWrite(p, failure)
 	case err != nil:
 		return failure
 	case p.matches(found):
 		return nil
 	case p.coversRights(found) && !left.haveAccess(p.surplusSubjects(found)):
-		return notAdmitted(p, failure)
+		return explainFailedWrite(p, failure)
 	}
 	if err := c.deleteObject(ctx, p.objectID, found); err != nil {
 		return errors.Join(failure, err)
 	}
-	return notAdmitted(p, p.apply(ctx, c))
+	return explainFailedWrite(p, p.apply(ctx, c))
 }
 
-// notAdmitted explains a failed write to an API server that answers reads. A webhook that is down or hangs would otherwise look
+// explainFailedWrite explains a failed write to an API server that answers reads. A webhook that is down or hangs would otherwise look
 // like an unreachable cluster.
-func notAdmitted(p *policyObject, err error) error {
+func explainFailedWrite(p *policyObject, err error) error {
 	why := explain(err)
 	if why.code != CodeUnreachable {
 		return err
@@ -110,8 +110,8 @@ func notAdmitted(p *policyObject, err error) error {
 
 // deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called after the new ones were
 // applied, so that the namespace is not left without limits in between.
-func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []policyObject) error {
-	release, err := acquire(ctx, t.worker.objects)
+func (t *cloudTask) deleteObsoleteQuotas(ctx context.Context, c *clusterConnection, list []policyObject) error {
+	release, err := acquire(ctx, t.worker.applySlots)
 	if err != nil {
 		return err
 	}
@@ -121,8 +121,8 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 
 // deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares objects
 // that belong to a newer generation of the cloud than this task does. Every object that stays is added to the map kept.
-func (t *task) deleteObsolete(
-	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
+func (t *cloudTask) deleteObsolete(
+	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
 ) error {
 	wanted := make(map[objectID]bool)
 	for _, p := range plan {
@@ -138,14 +138,14 @@ func (t *task) deleteObsolete(
 }
 
 // eachObject calls do for each object of these kinds that has the cloud's label. It continues after errors.
-func (t *task) eachObject(
-	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
+func (t *cloudTask) eachObject(
+	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
 ) error {
 	view, row, _, ok := t.current()
 	if !ok {
 		return nil
 	}
-	selector := c.selector + "," + certificate.LabelCloud + "=" + owner(view, row).CloudID()
+	selector := c.selector + "," + certificate.LabelCloud + "=" + ownerOf(view, row).CloudID()
 	var errs []error
 	for _, of := range kinds {
 		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx, metav1.ListOptions{LabelSelector: selector})
@@ -174,7 +174,7 @@ func generationOf(o metav1.Object) uint64 {
 }
 
 // deleteObject deletes an object unless it was replaced or changed since it was read.
-func (c *connection) deleteObject(ctx context.Context, id objectID, found metav1.Object) error {
+func (c *clusterConnection) deleteObject(ctx context.Context, id objectID, found metav1.Object) error {
 	if id.resource == requestsResource && c.monitor != nil {
 		return c.deleteTracked(ctx, id.name)
 	}

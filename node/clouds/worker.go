@@ -17,9 +17,9 @@ const (
 	objectSlots  = 8  // This many logical clouds have their Roles, quotas and similar objects applied at a time.
 )
 
-// worker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that an unreachable cluster does not
+// clusterWorker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that an unreachable cluster does not
 // delay the others.
-type worker struct {
+type clusterWorker struct {
 	controller *Controller
 	cfg        *Config
 	log        *slog.Logger
@@ -30,23 +30,23 @@ type worker struct {
 	route      route
 	cancel     context.CancelFunc
 
-	wake        chan struct{} // wake signals that the state may have changed.
-	driftDue    chan struct{} // driftDue makes the next drift check run early.
-	requests    chan struct{} // requests is the semaphore for submitting CSRs.
-	objects     chan struct{} // objects is the semaphore for applying objects.
-	withdrawals chan struct{} // withdrawals is the semaphore for revoking access, which must not queue behind other work.
+	wake            chan struct{} // wake signals that the state may have changed.
+	driftDue        chan struct{} // driftDue makes the next drift check run early.
+	csrSlots        chan struct{} // csrSlots is the semaphore for submitting CSRs.
+	applySlots      chan struct{} // applySlots is the semaphore for applying objects.
+	withdrawalSlots chan struct{} // withdrawalSlots is the semaphore for revoking access, which must not queue behind other work.
 
-	mu             sync.Mutex
-	renewing       []rowKey
-	tasks          map[taskKey]*task
-	link           link
-	expected       int           // expected counts the certificates that are about to be issued.
-	idle           chan struct{} // idle is closed while expected is 0.
-	namespaceLocks map[string]*sync.Mutex
-	reportedAt     map[rowKey]time.Time
-	// waited marks the progress records (rows) that may say why their work is waiting. The worker must clear that reason from
+	mu                   sync.Mutex
+	renewing             []rowKey
+	tasks                map[taskKey]*cloudTask
+	connState            connectionState
+	expectedCertificates int           // expectedCertificates counts the certificates that are about to be issued.
+	idle                 chan struct{} // idle is closed while expected is 0.
+	namespaceLocks       map[string]*sync.Mutex
+	reportedAt           map[rowKey]time.Time
+	// rowsWithWaitReason marks the progress records (rows) that may say why their work is waiting. The worker must clear that reason from
 	// the replicated state when the wait ends.
-	waited map[rowKey]bool
+	rowsWithWaitReason map[rowKey]bool
 	// otherClusterSeen makes the worker check all its progress records, to set or clear CodeOtherCluster. That code means that
 	// the registered address now leads to a different Kubernetes cluster.
 	otherClusterSeen bool
@@ -59,37 +59,37 @@ type worker struct {
 	teamSizes map[rowKey]map[string]int
 }
 
-func newWorker(r *run, key clusterKey) *worker {
+func newClusterWorker(r *controlLoop, key clusterKey) *clusterWorker {
 	idle := make(chan struct{})
 	close(idle)
-	return &worker{
+	return &clusterWorker{
 		controller: r.controller, cfg: &r.controller.cfg, session: r.session, observer: r.observer, keys: r.keys, key: key,
 		log:  r.controller.log.With("cluster", key.String()),
 		wake: make(chan struct{}, 1), driftDue: make(chan struct{}, 1),
-		requests: make(chan struct{}, requestSlots), objects: make(chan struct{}, objectSlots), withdrawals: make(chan struct{}, objectSlots),
-		tasks: make(map[taskKey]*task), link: newLink(), idle: idle,
-		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), waited: make(map[rowKey]bool),
+		csrSlots: make(chan struct{}, requestSlots), applySlots: make(chan struct{}, objectSlots), withdrawalSlots: make(chan struct{}, objectSlots),
+		tasks: make(map[taskKey]*cloudTask), connState: newConnectionState(), idle: idle,
+		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), rowsWithWaitReason: make(map[rowKey]bool),
 		otherClusterSeen: true, drifted: make(map[rowKey]uint64), attempts: make(map[rowKey]lastAttempt),
 		teamSizes: make(map[rowKey]map[string]int),
 	}
 }
 
 // update makes the worker read the replicated state again. renewing lists the certificates that must be renewed.
-func (w *worker) update(renewing []rowKey) {
+func (w *clusterWorker) update(renewing []rowKey) {
 	w.mu.Lock()
 	w.renewing = renewing
 	w.mu.Unlock()
-	w.poke()
+	w.wakeUp()
 }
 
-func (w *worker) poke() {
+func (w *clusterWorker) wakeUp() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (w *worker) registered() *fsmpb.KubernetesCluster {
+func (w *clusterWorker) registration() *fsmpb.KubernetesCluster {
 	return w.session.View().KubernetesCluster(w.key.provider, w.key.name)
 }
 
@@ -102,8 +102,8 @@ func (w directRoute) run(ctx context.Context) {
 	owned.Go(func() { w.checkDriftPeriodically(ctx) })
 	for ctx.Err() == nil {
 		began := time.Now()
-		w.assign(ctx, &owned)
-		sleep.UnlessCalled(ctx, busyShare*time.Since(began), nil)
+		w.syncTasks(ctx, &owned)
+		sleep.UnlessCalled(ctx, throttleFactor*time.Since(began), nil)
 		select {
 		case <-w.wake:
 		case <-ctx.Done():
@@ -111,13 +111,13 @@ func (w directRoute) run(ctx context.Context) {
 	}
 }
 
-// assign starts the tasks that are missing and cancels those that are no longer needed. It does not cancel a task that is
+// syncTasks starts the tasks that are missing and cancels those that are no longer needed. It does not cancel a task that is
 // recording its result, because that task ends on its own.
-func (w directRoute) assign(ctx context.Context, owned *sync.WaitGroup) {
+func (w directRoute) syncTasks(ctx context.Context, owned *sync.WaitGroup) {
 	view := w.session.View()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.link.check(view.KubernetesCluster(w.key.provider, w.key.name).GetSealed())
+	w.connState.reconnectIfReplaced(view.KubernetesCluster(w.key.provider, w.key.name).GetSealed())
 	wanted := w.wantedLocked(view)
 	for key, t := range w.tasks {
 		if !wanted[key] && !t.recording {
@@ -131,22 +131,22 @@ func (w directRoute) assign(ctx context.Context, owned *sync.WaitGroup) {
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		t := &task{worker: w.worker, key: key, cancel: cancel, began: time.Now(), planChanged: make(chan struct{}, 1), wanted: revision}
+		t := &cloudTask{worker: w.clusterWorker, key: key, cancel: cancel, began: time.Now(), planChanged: make(chan struct{}, 1), wanted: revision}
 		w.tasks[key] = t
 		owned.Go(func() {
-			defer w.ended(t)
+			defer w.removeTask(t)
 			t.run(ctx)
 		})
 	}
 }
 
 // wantedLocked returns the tasks that should exist.
-func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
+func (w *clusterWorker) wantedLocked(view *fsm.View) map[taskKey]bool {
 	wanted := make(map[taskKey]bool)
 	now := w.cfg.Now()
 	want := func(row *fsmpb.Certificate) {
 		cloud := cloudOf(view, row)
-		add := func(kind taskKind) { wanted[taskKey{keyOf(row), kind, row.GetGeneration()}] = true }
+		add := func(kind taskKind) { wanted[taskKey{rowKeyOf(row), kind, row.GetGeneration()}] = true }
 		if wantsCertificate(row, cloud, now) {
 			add(taskCertificate)
 		}
@@ -176,24 +176,24 @@ func (w *worker) wantedLocked(view *fsm.View) map[taskKey]bool {
 	return wanted
 }
 
-// ended removes a finished task, and wakes the worker to check for more work.
-func (w *worker) ended(t *task) {
+// removeTask removes a finished task, and wakes the worker to check for more work.
+func (w *clusterWorker) removeTask(t *cloudTask) {
 	t.cancel()
 	w.mu.Lock()
 	delete(w.tasks, t.key)
 	w.mu.Unlock()
-	w.poke()
+	w.wakeUp()
 }
 
 // whenIdle returns a channel that is closed once no certificate is about to be issued.
-func (w *worker) whenIdle() <-chan struct{} {
+func (w *clusterWorker) whenIdle() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.idle
 }
 
 // row returns the latest state, the certificate record (row) with this key, and the cloud that the record belongs to.
-func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalCloud) {
+func (w *clusterWorker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalCloud) {
 	view := w.session.View()
 	row := w.rowIn(view, key)
 	return view, row, cloudOf(view, row)
@@ -201,9 +201,9 @@ func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalC
 
 // rowIn looks up a row, which records the progress of a logical cloud in one Kubernetes cluster. It returns nil if the row was
 // deleted, or if the row's cluster reference no longer points to this worker's cluster.
-func (w *worker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
+func (w *clusterWorker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
 	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
-	if keyOf(row) != key || clusterOf(row) != w.key {
+	if rowKeyOf(row) != key || clusterOf(row) != w.key {
 		return nil
 	}
 	return row

@@ -15,12 +15,12 @@ const Accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscovery
 
 // Catalog lists the API resources and the ClusterRoles of a cluster. It does not change after [Parse].
 type Catalog struct {
-	resources    []served
+	resources    []servedResource
 	clusterRoles []string
 }
 
-// served describes a resource that the API server serves in one version of an API group.
-type served struct {
+// servedResource describes a resource that the API server serves in one version of an API group.
+type servedResource struct {
 	group        string
 	Resource     string   `json:"resource"`
 	Singular     string   `json:"singularResource"`
@@ -38,7 +38,7 @@ type discoveryList struct {
 			Name string `json:"name"`
 		} `json:"metadata"`
 		Versions []struct {
-			Resources []served `json:"resources"`
+			Resources []servedResource `json:"resources"`
 		} `json:"versions"`
 	} `json:"items"`
 }
@@ -67,6 +67,6 @@ func Parse(clusterRoles []string, responses ...[]byte) (*Catalog, error) {
 	return c, nil
 }
 
-func (r served) isCalled(name string) bool {
+func (r servedResource) hasName(name string) bool {
 	return name == r.Resource || name == r.Singular || slices.Contains(r.ShortNames, name) || name == r.Resource+"."+r.group
 }

@@ -39,7 +39,7 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 	if slices.Contains(onlyInRules, base) {
 		return "", false
 	}
-	inGroups := func(r served) bool { return slices.Contains(groups, r.group) || slices.Contains(groups, "*") }
+	inGroups := func(r servedResource) bool { return slices.Contains(groups, r.group) || slices.Contains(groups, "*") }
 	permanent = !slices.ContainsFunc(groups, isExtensible)
 	for _, r := range c.resources {
 		if r.Resource == base && inGroups(r) {
@@ -53,14 +53,14 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 		return text, permanent
 	}
 	text = fmt.Sprintf("API group %s has no resource %q", groupsText(groups...), base)
-	if i := slices.IndexFunc(c.resources, func(r served) bool { return r.isCalled(base) }); i >= 0 {
+	if i := slices.IndexFunc(c.resources, func(r servedResource) bool { return r.hasName(base) }); i >= 0 {
 		r := c.resources[i]
 		return fmt.Sprintf("%s: use %q in API group %s", text, r.Resource, groupsText(r.group)), permanent || inGroups(r)
 	}
 	return text + ": see kubectl api-resources", permanent
 }
 
-func (r served) mismatch(sub string, namespaced bool) string {
+func (r servedResource) mismatch(sub string, namespaced bool) string {
 	if isExtensible(r.group) && !strings.HasSuffix(r.group, ".k8s.io") {
 		// Accept every rule for a custom resource. Its webhooks may check permissions for any subresource, in any namespace.
 		return ""

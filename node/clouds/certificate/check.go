@@ -31,8 +31,8 @@ const (
 	Skew = 5 * time.Minute
 	// MaxChain is the maximum size of a PEM-encoded certificate together with its chain, in bytes.
 	MaxChain = 64 << 10
-	// maxLinks is the maximum number of certificates in a chain.
-	maxLinks = 10
+	// maxChainLength is the maximum number of certificates in a chain.
+	maxChainLength = 10
 
 	certificateBlock = "CERTIFICATE"
 )
@@ -101,8 +101,8 @@ func parseChain(text []byte) ([]*x509.Certificate, error) {
 			return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
 		}
 		chain = append(chain, link)
-		if len(chain) > maxLinks {
-			return nil, fmt.Errorf("%w: more than %d certificates", ErrTooLarge, maxLinks)
+		if len(chain) > maxChainLength {
+			return nil, fmt.Errorf("%w: more than %d certificates", ErrTooLarge, maxChainLength)
 		}
 	}
 	if len(chain) == 0 {

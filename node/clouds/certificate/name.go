@@ -19,10 +19,10 @@ var ErrUser = errors.New("invalid user name")
 const (
 	// MaxUser is the maximum length of a user name in bytes.
 	MaxUser = 128
-	// userInName is the maximum number of bytes of the user name that a common name contains.
-	userInName = 32
-	// reserved is the prefix of Kubernetes' own users and groups.
-	reserved = "system:"
+	// maxUserInName is the maximum number of bytes of the user name that a common name contains.
+	maxUserInName = 32
+	// reservedPrefix is the prefix of Kubernetes' own users and groups.
+	reservedPrefix = "system:"
 )
 
 // CheckUser returns an error if a name is invalid for a cloud's user. The error wraps [ErrUser] and does not contain the
@@ -40,8 +40,8 @@ func CheckUser(user string) error {
 		return fmt.Errorf("%w: contains a non-printable character", ErrUser)
 	case strings.HasPrefix(user, " ") || strings.HasSuffix(user, " "):
 		return fmt.Errorf("%w: begins or ends with a space", ErrUser)
-	case strings.HasPrefix(strings.ToLower(user+":"), reserved):
-		return fmt.Errorf("%w: Kubernetes reserves names that begin with %q", ErrUser, reserved)
+	case strings.HasPrefix(strings.ToLower(user+":"), reservedPrefix):
+		return fmt.Errorf("%w: Kubernetes reserves names that begin with %q", ErrUser, reservedPrefix)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func CheckUser(user string) error {
 // clusters. The user must pass [CheckUser].
 func CommonName(clusterID, project, cloud, user string, generation uint64) string {
 	sum := digest(generation, clusterID, project, cloud, user)
-	return cut(user, userInName) + ":" + hex.EncodeToString(sum[:8])
+	return truncate(user, maxUserInName) + ":" + hex.EncodeToString(sum[:8])
 }
 
 // CloudID returns the ID of a logical cloud for labels and object names: the first 16 hexadecimal
@@ -78,11 +78,11 @@ func RequestName(clusterID, project, cloud, reference string, generation, round 
 // DNS-1123 label of at most 63 characters, and is unique for each cloud, generation, kind and name.
 func ObjectName(cloudID string, generation uint64, kind, name string) string {
 	sum := digest(generation, cloudID, kind, name)
-	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) + "-" + lower32.EncodeToString(sum[:8])
+	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) + "-" + lowerBase32.EncodeToString(sum[:8])
 }
 
-// lower32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name would exceed 63 characters.
-var lower32 = base32.NewEncoding("0123456789abcdefghijklmnopqrstuv").WithPadding(base32.NoPadding)
+// lowerBase32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name would exceed 63 characters.
+var lowerBase32 = base32.NewEncoding("0123456789abcdefghijklmnopqrstuv").WithPadding(base32.NoPadding)
 
 // digest returns the SHA-256 hash of the parts, followed by the number. Each part is preceded by its length. The lengths and
 // the number are encoded as 8 bytes, big-endian.
@@ -95,8 +95,8 @@ func digest(number uint64, parts ...string) [sha256.Size]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint64(text, number))
 }
 
-// cut shortens a text to at most limit bytes, without splitting a character.
-func cut(text string, limit int) string {
+// truncate shortens a text to at most limit bytes, without splitting a character.
+func truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}

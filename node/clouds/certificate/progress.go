@@ -99,6 +99,6 @@ func printable(text string) string {
 			return ' '
 		}
 		return r
-	}, strings.ToValidUTF8(cut(text, maxReason*2), "?"))
-	return cut(text, maxReason)
+	}, strings.ToValidUTF8(truncate(text, maxReason*2), "?"))
+	return truncate(text, maxReason)
 }

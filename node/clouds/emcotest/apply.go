@@ -73,7 +73,7 @@ func (j job) install(createOnly, names []string) bool {
 			j.setStatus(key, "Pending")
 			send = j.apply
 		}
-		o, err := send(j.tagged(readText[object](j.Rsync, key)))
+		o, err := send(j.withLabels(readText[object](j.Rsync, key)))
 		if approval := readText[object](j.Rsync, key+"subresource/approval/"); err == nil && approval != nil {
 			err = j.approve(o, approval)
 		}
@@ -86,7 +86,7 @@ func (j job) install(createOnly, names []string) bool {
 	return true
 }
 
-func (j job) tagged(content object) *unstructured.Unstructured {
+func (j job) withLabels(content object) *unstructured.Unstructured {
 	o := &unstructured.Unstructured{Object: content}
 	all := map[string]string{label: j.bundle}
 	maps.Copy(all, o.GetLabels())
@@ -129,12 +129,12 @@ func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	if _, err := j.kube.Resource(requests).Update(j.ctx, csr, metav1.UpdateOptions{}, "approval"); err != nil {
 		return err
 	}
-	_, err := j.apply(j.tagged(object{
+	_, err := j.apply(j.withLabels(object{
 		"apiVersion": "k8splugin.io/v1alpha1", "kind": "ResourceBundleState", "metadata": object{"name": j.bundle, "namespace": "default"},
 		"spec": object{"selector": object{"matchLabels": object{label: j.bundle}}},
 	}))
 	j.owned.Go(func() {
-		follow(j.ctx, bundles(j.kube), label+"="+j.bundle, func(event watch.EventType, o *unstructured.Unstructured) bool {
+		watchObjects(j.ctx, bundles(j.kube), label+"="+j.bundle, func(event watch.EventType, o *unstructured.Unstructured) bool {
 			if event == watch.Deleted || read[string](j.Rsync, j.root) == "" {
 				return false
 			}

@@ -67,7 +67,7 @@ func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 	t.Cleanup(owned.Wait)
 	for _, of := range []dynamic.ResourceInterface{bundles(m.kube), m.kube.Resource(requests)} {
 		owned.Go(func() {
-			follow(ctx, of, label, func(event watch.EventType, o *unstructured.Unstructured) bool {
+			watchObjects(ctx, of, label, func(event watch.EventType, o *unstructured.Unstructured) bool {
 				if event == watch.Added || o.GetNamespace() == "" {
 					m.Report(ctx, o.GetLabels()[label])
 				}
@@ -78,8 +78,8 @@ func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 	return m
 }
 
-// follow watches objects while do returns true.
-func follow(ctx context.Context, of dynamic.ResourceInterface, selector string, do func(watch.EventType, *unstructured.Unstructured) bool) {
+// watchObjects watches objects while do returns true.
+func watchObjects(ctx context.Context, of dynamic.ResourceInterface, selector string, do func(watch.EventType, *unstructured.Unstructured) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for ctx.Err() == nil {

@@ -85,8 +85,8 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 
 const scheme = "passthrough:///"
 
-// failure adds the server's name and address to the error of a call. It returns nil if err is nil.
-func failure(what string, conn *grpc.ClientConn, err error) error {
+// callError adds the server's name and address to the error of a call. It returns nil if err is nil.
+func callError(what string, conn *grpc.ClientConn, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -101,11 +101,11 @@ func (c *Client) logIn(ctx context.Context, config *Config) error {
 			&etcd.AuthenticateRequest{Name: config.EtcdUser, Password: config.EtcdPassword})
 		// FailedPrecondition means that etcd's authentication is turned off.
 		if err != nil && status.Code(err) != codes.FailedPrecondition {
-			return failure("etcd", c.etcd, err)
+			return callError("etcd", c.etcd, err)
 		}
 		c.token = response.GetToken()
 	}
-	_, err := c.txn(ctx, &etcd.TxnRequest{Success: []*etcd.RequestOp{get(ownKeys), get(contextKeys), get(activeKeys)}})
+	_, err := c.txn(ctx, &etcd.TxnRequest{Success: []*etcd.RequestOp{getOp(ownKeys), getOp(contextKeys), getOp(activeKeys)}})
 	return err
 }
 
@@ -117,7 +117,7 @@ func (c *Client) Ping(ctx context.Context) error {
 	if status.Code(err) == codes.Unimplemented {
 		return nil
 	}
-	return failure("rsync", c.rsync, err)
+	return callError("rsync", c.rsync, err)
 }
 
 // call asks rsync to queue an AppContext. Instead of rsync's own message types it uses protobuf's wrapper types, which are
@@ -131,7 +131,7 @@ func (c *Client) call(ctx context.Context, method, id string) error {
 	if status.Code(err) == codes.Unknown || notQueued {
 		return fmt.Errorf("%w (%.200q): check that it uses this etcd", errRejected, status.Convert(err).Message())
 	}
-	return failure("rsync", c.rsync, err)
+	return callError("rsync", c.rsync, err)
 }
 
 func (c *Client) txn(ctx context.Context, request *etcd.TxnRequest) (*etcd.TxnResponse, error) {
@@ -141,7 +141,7 @@ func (c *Client) txn(ctx context.Context, request *etcd.TxnRequest) (*etcd.TxnRe
 		ctx = metadata.AppendToOutgoingContext(ctx, "token", c.token)
 	}
 	response, err := etcd.NewKVClient(c.etcd).Txn(ctx, request)
-	return response, failure("etcd", c.etcd, err)
+	return response, callError("etcd", c.etcd, err)
 }
 
 // Close closes the connections.

@@ -67,7 +67,7 @@ func TestTLSAndPassword(t *testing.T) {
 		"/keysteward/": authpb.READWRITE, "/context/": authpb.READWRITE, "/activecontext/": authpb.READ,
 	} {
 		must(auth.RoleGrantPermission(ctx, &etcd.AuthRoleGrantPermissionRequest{
-			Name: "ours", Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: endOf(prefix)},
+			Name: "ours", Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: prefixRangeEnd(prefix)},
 		}))
 	}
 	must(auth.AuthEnable(ctx, &etcd.AuthEnableRequest{}))
@@ -75,7 +75,7 @@ func TestTLSAndPassword(t *testing.T) {
 	require.NoError(t, err)
 	s, err := cluster.read(ctx, "1")
 	require.NoError(t, err)
-	require.NoError(t, cluster.commit(ctx, s, dropAll(s.root)))
+	require.NoError(t, cluster.commit(ctx, s, deletePrefixOp(s.root)))
 
 	for want, change := range map[string]func(*Config){
 		"authentication failed": func(c *Config) { c.EtcdPassword = "another secret" },
@@ -109,10 +109,10 @@ func TestFormerLeaderCannotWrite(t *testing.T) {
 	_, err = c.Claim(ctx, "id", "p", "k", func() error { return io.EOF })
 	require.ErrorIs(t, err, io.EOF)
 
-	require.Error(t, former.commit(ctx, s, put(s.root, "1")))
+	require.Error(t, former.commit(ctx, s, putOp(s.root, "1")))
 	require.ErrorIs(t, former.Check(ctx), ErrFenced)
 	s, err = present.read(ctx, "1")
 	require.NoError(t, err)
 	require.Zero(t, s.revision(s.root))
-	require.NoError(t, present.commit(ctx, s, put(s.root, "1")))
+	require.NoError(t, present.commit(ctx, s, putOp(s.root, "1")))
 }

@@ -32,16 +32,16 @@ type Cluster struct {
 	name     string // name is the cluster's name in EMCO.
 	prefix   string // prefix is the etcd key that [Client.Claim] writes. Each [Record] is stored under prefix + ID.
 	claim    int64  // claim is the etcd revision of the write by [Client.Claim]. It fences off former leaders.
-	contexts map[string]*tracked
+	contexts map[string]*trackedContext
 }
 
-// tracked is the record of an AppContext, together with this leader's attempts to install or remove it.
-type tracked struct {
+// trackedContext is the record of an AppContext, together with this leader's attempts to install or remove it.
+type trackedContext struct {
 	Record
 
 	appliedAt                   time.Time // appliedAt is when the context was last seen applied.
 	problem                     string    // problem describes the last failure. It is kept during retries.
-	again                       bool      // again requests another attempt to create the namespace; see RetryNamespace.
+	retryNamespace              bool      // retryNamespace requests another attempt to create the namespace; see RetryNamespace.
 	install, uninstall, rewrite attempts
 }
 
@@ -50,8 +50,8 @@ type attempts struct {
 	next  time.Time
 }
 
-// due reports whether the backoff has passed. If so, it counts a new attempt and starts the next backoff.
-func (c *Cluster) due(a *attempts) bool {
+// backoffHasPassed reports whether the backoff has passed. If so, it counts a new attempt and starts the next backoff.
+func (c *Cluster) backoffHasPassed(a *attempts) bool {
 	if time.Now().Before(a.next) {
 		return false
 	}
@@ -66,9 +66,9 @@ func (c *Cluster) due(a *attempts) bool {
 // The function confirm must fail unless the caller is the leader. Claim calls it after reading the old claim and before
 // replacing it. So a former leader cannot replace the claim of its successor, no matter where its process was paused.
 func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
-	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*tracked), LastWrite: time.Now()}
+	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*trackedContext), LastWrite: time.Now()}
 	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
-	before, err := c.read(ctx, get(k.prefix))
+	before, err := c.read(ctx, getOp(k.prefix))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string,
 	}
 	response, err := c.txn(ctx, &etcd.TxnRequest{
 		Compare: []*etcd.Compare{unchanged(k.prefix, before.revision(k.prefix))},
-		Success: []*etcd.RequestOp{put(k.prefix, "claimed"), getAll(k.prefix)},
+		Success: []*etcd.RequestOp{putOp(k.prefix, "claimed"), getPrefixOp(k.prefix)},
 	})
 	if err != nil || !response.GetSucceeded() {
 		return nil, cmp.Or(err, ErrFenced)
@@ -85,8 +85,8 @@ func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string,
 	found := entriesOf(response)
 	k.claim = found.revision(k.prefix)
 	for key := range found {
-		if r := value[Record](found, key); key == k.prefix+r.ID && len(r.Resources) > 0 {
-			k.contexts[r.ID] = &tracked{Record: r}
+		if r := decodeValue[Record](found, key); key == k.prefix+r.ID && len(r.Resources) > 0 {
+			k.contexts[r.ID] = &trackedContext{Record: r}
 		}
 	}
 	return k, nil
@@ -94,7 +94,7 @@ func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string,
 
 // Check returns an error unless rsync and etcd respond and no later call of [Client.Claim] has replaced our claim.
 func (c *Cluster) Check(ctx context.Context) error {
-	found, err := c.client.read(ctx, get(c.prefix))
+	found, err := c.client.read(ctx, getOp(c.prefix))
 	if err != nil || found.revision(c.prefix) != c.claim {
 		return cmp.Or(err, ErrFenced)
 	}
@@ -120,18 +120,18 @@ func (c *Cluster) Exists(ctx context.Context, id string) (bool, error) {
 	return err == nil && !t.Retired && !t.Emptied && (t.Version != "" || s.status() == instantiated), err
 }
 
-func (c *Cluster) read(ctx context.Context, id string) (*state, error) {
-	l := layoutOf(id, c.name)
-	found, err := c.client.read(ctx, getAll(l.root), get(l.active), get(c.prefix))
+func (c *Cluster) read(ctx context.Context, id string) (*contextState, error) {
+	l := keyLayoutOf(id, c.name)
+	found, err := c.client.read(ctx, getPrefixOp(l.root), getOp(l.active), getOp(c.prefix))
 	if err != nil || found.revision(c.prefix) != c.claim {
 		return nil, cmp.Or(err, ErrFenced)
 	}
-	return &state{l, found}, nil
+	return &contextState{l, found}, nil
 }
 
 // commit writes to etcd, provided that no other leader has claimed the cluster and rsync has not touched the AppContext
 // since s was read. commit cannot tell the two failures apart, but the next read detects a lost claim.
-func (c *Cluster) commit(ctx context.Context, s *state, writes ...*etcd.RequestOp) error {
+func (c *Cluster) commit(ctx context.Context, s *contextState, writes ...*etcd.RequestOp) error {
 	status := s.root + "status/"
 	response, err := c.client.txn(ctx, &etcd.TxnRequest{
 		Compare: []*etcd.Compare{unchanged(c.prefix, c.claim), unchanged(status, s.revision(status)), unchanged(s.active, s.revision(s.active))},

@@ -109,19 +109,19 @@ func (c *Context) AddRequest(w certificate.Wanted) error {
 	return nil
 }
 
-// layout holds the etcd keys of an AppContext.
-type layout struct{ root, active, cluster, clusterName string }
+// keyLayout holds the etcd keys of an AppContext.
+type keyLayout struct{ root, active, cluster, clusterName string }
 
-func layoutOf(id, cluster string) layout {
+func keyLayoutOf(id, cluster string) keyLayout {
 	root := contextKeys + id + "/"
-	return layout{root, activeKeys + id + "/", root + "app/" + app + "/cluster/" + cluster + "/", cluster}
+	return keyLayout{root, activeKeys + id + "/", root + "app/" + app + "/cluster/" + cluster + "/", cluster}
 }
 
-func (l layout) resource(name string) string { return l.cluster + "resource/" + name + "/" }
+func (l keyLayout) resource(name string) string { return l.cluster + "resource/" + name + "/" }
 
 // values returns the etcd entries of the context, as EMCO's Distributed Cloud Manager (DCM) would write them. Instructions
 // and objects are JSON inside of JSON strings.
-func (c *Context) values(l layout) map[string]any {
+func (c *Context) values(l keyLayout) map[string]any {
 	values := map[string]any{
 		l.root: c.ID,
 		// Level and Namespace select the kubeconfig with which the cluster was registered in EMCO.

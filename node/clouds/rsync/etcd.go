@@ -42,38 +42,40 @@ func (e entries) revision(key string) int64 {
 	return e[key].ModRevision
 }
 
-// value decodes the JSON value of a key. It returns the zero value if the key is missing or invalid.
-func value[T any](e entries, key string) (v T) {
+// decodeValue decodes the JSON value of a key. It returns the zero value if the key is missing or invalid.
+func decodeValue[T any](e entries, key string) (v T) {
 	if e[key] != nil {
 		_ = json.Unmarshal(e[key].Value, &v)
 	}
 	return v
 }
 
-func get(key string) *etcd.RequestOp {
+func getOp(key string) *etcd.RequestOp {
 	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestRange{RequestRange: &etcd.RangeRequest{Key: []byte(key)}}}
 }
 
-// getAll returns an operation that reads all keys with this prefix. The prefix must end with a slash.
-func getAll(prefix string) *etcd.RequestOp {
-	op := get(prefix)
-	op.GetRequestRange().RangeEnd = endOf(prefix)
+// getPrefixOp returns an operation that reads all keys with this prefix. The prefix must end with a slash.
+func getPrefixOp(prefix string) *etcd.RequestOp {
+	op := getOp(prefix)
+	op.GetRequestRange().RangeEnd = prefixRangeEnd(prefix)
 	return op
 }
 
-func endOf(prefix string) []byte { return append([]byte(strings.TrimSuffix(prefix, "/")), '/'+1) }
+func prefixRangeEnd(prefix string) []byte {
+	return append([]byte(strings.TrimSuffix(prefix, "/")), '/'+1)
+}
 
-func put(key string, v any) *etcd.RequestOp {
+func putOp(key string, v any) *etcd.RequestOp {
 	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestPut{RequestPut: &etcd.PutRequest{Key: []byte(key), Value: []byte(jsonText(v))}}}
 }
 
-func drop(key string) *etcd.RequestOp {
+func deleteOp(key string) *etcd.RequestOp {
 	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestDeleteRange{RequestDeleteRange: &etcd.DeleteRangeRequest{Key: []byte(key)}}}
 }
 
-func dropAll(prefix string) *etcd.RequestOp {
-	op := drop(prefix)
-	op.GetRequestDeleteRange().RangeEnd = endOf(prefix)
+func deletePrefixOp(prefix string) *etcd.RequestOp {
+	op := deleteOp(prefix)
+	op.GetRequestDeleteRange().RangeEnd = prefixRangeEnd(prefix)
 	return op
 }
 

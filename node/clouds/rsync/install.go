@@ -38,7 +38,7 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	t := c.contexts[want.ID]
 	switch {
 	case t == nil:
-		t = &tracked{}
+		t = &trackedContext{}
 	// The AppContext is being removed but is wanted again, for example after a backup was restored. The removal must finish
 	// before it can be installed again.
 	case t.Retired || t.Emptied:
@@ -70,8 +70,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 
 // progress builds the result of an installation or removal step. An error that affects only this AppContext is not returned.
 // That way, the caller continues with the other AppContexts.
-func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
-	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
+func (t *trackedContext) progress(s *contextState, done bool, err error) (Progress, error) {
+	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.bundleStatus()}
 	if errors.Is(err, errRejected) {
 		t.problem = err.Error()
 		err = nil
@@ -87,28 +87,28 @@ func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 
 // write replaces the record and all etcd keys of an AppContext in one transaction. It then asks rsync to install the
 // AppContext.
-func (c *Cluster) write(ctx context.Context, s *state, t *tracked, want *Context) error {
-	values := want.values(s.layout)
-	writes := []*etcd.RequestOp{put(c.prefix+want.ID, want.Record)}
+func (c *Cluster) write(ctx context.Context, s *contextState, t *trackedContext, want *Context) error {
+	values := want.values(s.keyLayout)
+	writes := []*etcd.RequestOp{putOp(c.prefix+want.ID, want.Record)}
 	for key, v := range values {
-		writes = append(writes, put(key, v))
+		writes = append(writes, putOp(key, v))
 	}
 	for key := range s.entries {
 		if strings.HasPrefix(key, s.root) && values[key] == nil {
-			writes = append(writes, drop(key))
+			writes = append(writes, deleteOp(key))
 		}
 	}
 	if err := c.commit(ctx, s, writes...); err != nil {
 		return err
 	}
-	*t = tracked{Record: want.Record, rewrite: t.rewrite, problem: t.problem}
+	*t = trackedContext{Record: want.Record, rewrite: t.rewrite, problem: t.problem}
 	c.contexts[t.ID] = t
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
 }
 
 // installAgain asks rsync again to install an AppContext. This is needed if the installation failed, or if the AppContext
 // was written to etcd but rsync never queued it.
-func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error {
+func (c *Cluster) installAgain(ctx context.Context, s *contextState, t *trackedContext) error {
 	if s.status() == instantiateFailed {
 		if !t.Emptied {
 			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
@@ -122,7 +122,7 @@ func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error 
 }
 
 func (c *Cluster) callIfDue(ctx context.Context, a *attempts, method, id string) error {
-	if !c.due(a) {
+	if !c.backoffHasPassed(a) {
 		return nil
 	}
 	return c.client.call(ctx, method, id)

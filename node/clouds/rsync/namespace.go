@@ -39,7 +39,7 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclient.ApplyMeta) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
-		t = &tracked{}
+		t = &trackedContext{}
 	}
 	if t.Version == want.Version && time.Since(t.appliedAt) < rereadAfter {
 		return Progress{Done: true, Labels: t.Labels, Annotations: t.Annotations}, nil
@@ -59,13 +59,13 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 	done := false
 	switch {
 	case s.busy():
-	case t.Step == "", t.Version != want.Version, t.again, s.uninstalled(), s.revision(s.root) == 0:
+	case t.Step == "", t.Version != want.Version, t.retryNamespace, s.uninstalled(), s.revision(s.root) == 0:
 		t.problem = ""
-		err = c.write(ctx, s, t, creating(want, meta))
+		err = c.write(ctx, s, t, createNamespaceContext(want, meta))
 	case !attempted:
 		err = c.installAgain(ctx, s, t)
 	case t.Step == stepCreate && want.Created && s.statusOf(marker) != applied:
-		err = c.write(ctx, s, t, labeling(want, meta))
+		err = c.write(ctx, s, t, labelNamespaceContext(want, meta))
 	default:
 		done = true
 		err = c.keepResult(ctx, s, t, want)
@@ -80,8 +80,8 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 // after the previous retry. Retries are needed because rsync does not report why a creation failed, so we cannot tell
 // whether the namespace exists.
 func (c *Cluster) RetryNamespace(id string) {
-	if t := c.contexts[id]; t != nil && c.due(&t.rewrite) {
-		t.again = true
+	if t := c.contexts[id]; t != nil && c.backoffHasPassed(&t.rewrite) {
+		t.retryNamespace = true
 		t.appliedAt = time.Time{}
 	}
 }
@@ -92,7 +92,7 @@ func (c *Cluster) RetryNamespace(id string) {
 // rsync creates the marker RoleBinding only after it has created the namespace (see stepCreate), so an applied marker proves
 // that the namespace is ours. The proof survives if rsync repeats the run: that run fails at the existing namespace, and
 // never gets to overwrite the marker's status.
-func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, set kubeclient.ApplyMeta) {
+func (s *contextState) namespaceResult(r *Record, namespace, marker string) (created bool, set kubeclient.ApplyMeta) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
 	case justCreated, s.statusOf(namespace) == applied:
@@ -104,13 +104,13 @@ func (s *state) namespaceResult(r *Record, namespace, marker string) (created bo
 	return r.Created || justCreated, set
 }
 
-func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result Record) error {
+func (c *Cluster) keepResult(ctx context.Context, s *contextState, t *trackedContext, result Record) error {
 	r := t.Record
 	r.Created = result.Created
 	r.Labels = result.Labels
 	r.Annotations = result.Annotations
 	if r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) || !maps.Equal(r.Annotations, t.Annotations) {
-		if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
+		if err := c.commit(ctx, s, putOp(c.prefix+r.ID, r)); err != nil {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result R
 	return nil
 }
 
-func creating(r Record, meta kubeclient.ApplyMeta) *Context {
+func createNamespaceContext(r Record, meta kubeclient.ApplyMeta) *Context {
 	c := &Context{Record: r}
 	c.Step = stepCreate
 	namespace := namespaceObject(meta)
@@ -134,7 +134,7 @@ func creating(r Record, meta kubeclient.ApplyMeta) *Context {
 	return c
 }
 
-func labeling(r Record, meta kubeclient.ApplyMeta) *Context {
+func labelNamespaceContext(r Record, meta kubeclient.ApplyMeta) *Context {
 	c := &Context{Record: r}
 	c.Step = stepLabel
 	c.Add(markerObject(r.ID, meta.Name))

@@ -16,12 +16,12 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 		return Progress{}, err
 	}
 	if t.Emptied {
-		t.problem = t.notDeleted()
+		t.problem = t.notDeletedReason()
 	}
 	if !t.finished(s) {
 		return t.progress(s, false, c.uninstall(ctx, s, t))
 	}
-	err = c.commit(ctx, s, dropAll(s.root), drop(c.prefix+id))
+	err = c.commit(ctx, s, deletePrefixOp(s.root), deleteOp(c.prefix+id))
 	if err == nil {
 		delete(c.contexts, id)
 	}
@@ -29,7 +29,7 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 }
 
 // finished reports whether the removal is complete, so that the AppContext can be deleted from etcd.
-func (t *tracked) finished(s *state) bool {
+func (t *trackedContext) finished(s *contextState) bool {
 	if s.busy() {
 		return false
 	}
@@ -45,11 +45,11 @@ func (t *tracked) finished(s *state) bool {
 // creating new ones. If so, there can be objects to delete even if rsync has never applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
-func (t *tracked) notDeleted() string {
+func (t *trackedContext) notDeletedReason() string {
 	return "rsync cannot delete " + cmp.Or(t.Slot, t.Resources[0]) + ": its log has the reason; if the namespace was deleted, create it again"
 }
 
-func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
+func (c *Cluster) uninstall(ctx context.Context, s *contextState, t *trackedContext) error {
 	switch {
 	case t.isNamespace():
 		return nil
@@ -63,31 +63,31 @@ func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 		// rsync finished, but failed to delete some objects. Either they still exist or they were already missing; rsync
 		// does not say which, and it does not uninstall twice. So apply the objects again with empty content. That withdraws
 		// any access they grant, and ensures that they exist for the next attempt to delete them.
-		if !c.due(&t.rewrite) {
+		if !c.backoffHasPassed(&t.rewrite) {
 			return nil
 		}
 		return c.write(ctx, s, t, s.emptied(&t.Record))
 	case s.status() == terminateFailed:
-		t.problem = t.notDeleted()
+		t.problem = t.notDeletedReason()
 	case t.Emptied && !t.Retired && s.status() != instantiated, !s.started():
 		return c.installAgain(ctx, s, t)
 	}
-	if err := c.retire(ctx, s, t); err != nil {
+	if err := c.markRemoving(ctx, s, t); err != nil {
 		return err
 	}
 	return c.callIfDue(ctx, &t.uninstall, methodUninstall, t.ID)
 }
 
-// retire records in etcd that the AppContext is being removed, so that every later leader finishes the removal. A removal
+// markRemoving records in etcd that the AppContext is being removed, so that every later leader finishes the removal. A removal
 // can never be called off, because an UninstallApp call of a former leader may still reach rsync at any time.
-func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
+func (c *Cluster) markRemoving(ctx context.Context, s *contextState, t *trackedContext) error {
 	if t.Retired {
 		return nil
 	}
 	r := t.Record
-	r.Incomplete = !r.patches() && !s.uninstalled() && !s.complete(&r)
+	r.Incomplete = !r.patches() && !s.uninstalled() && !s.mayHaveTakenEffect(&r)
 	r.Retired = true
-	if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
+	if err := c.commit(ctx, s, putOp(c.prefix+r.ID, r)); err != nil {
 		return err
 	}
 	t.Record = r

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// leavers are the service accounts that one attempt to apply a cloud must remove. Both functions do their work only once.
-type leavers struct {
+// obsoleteAccounts are the service accounts that one attempt to apply a cloud must remove. Both functions do their work only once.
+type obsoleteAccounts struct {
 	// staying has the accounts that the attempt binds, whether or not they exist yet.
 	staying        map[string]bool
 	deleteAccounts func() error
@@ -20,52 +20,52 @@ type leavers struct {
 	nonMembers func() (map[string]bool, error)
 }
 
-func (t *task) newLeavers(ctx context.Context, c *connection, accounts *roster) *leavers {
+func (t *cloudTask) newObsoleteAccounts(ctx context.Context, c *clusterConnection, accounts *accountRoster) *obsoleteAccounts {
 	staying := accounts.names()
-	return &leavers{
+	return &obsoleteAccounts{
 		staying:        staying,
 		deleteAccounts: sync.OnceValue(func() error { return t.deleteAccounts(ctx, c, staying) }),
 		nonMembers:     sync.OnceValues(func() (map[string]bool, error) { return t.nonMembers(ctx, c) }),
 	}
 }
 
-// haveAccess deletes the leavers' accounts, and reports whether one of a binding's surplus subjects can still log in. After a
-// passing failure it reports false and leaves the question to the next attempt, because true costs all users their binding.
-func (l *leavers) haveAccess(surplus []rbac.Subject) bool {
-	isNoLeaver := func(s rbac.Subject) bool {
-		return s.Kind != rbac.ServiceAccountKind || s.Namespace != AccountNamespace || l.staying[s.Name]
+// haveAccess deletes the obsolete accounts, and reports whether one of a binding's surplus subjects can still log in. After a
+// transient failure it reports false and leaves the question to the next attempt, because true costs all users their binding.
+func (o *obsoleteAccounts) haveAccess(surplus []rbac.Subject) bool {
+	isNotObsolete := func(s rbac.Subject) bool {
+		return s.Kind != rbac.ServiceAccountKind || s.Namespace != AccountNamespace || o.staying[s.Name]
 	}
 	switch {
 	case len(surplus) == 0:
 		return false
-	case slices.ContainsFunc(surplus, isNoLeaver):
+	case slices.ContainsFunc(surplus, isNotObsolete):
 		return true
-	case mayPass(l.deleteAccounts()):
+	case isTransient(o.deleteAccounts()):
 		return false
 	}
-	existing, err := l.nonMembers()
+	existing, err := o.nonMembers()
 	if err != nil {
-		return !mayPass(err)
+		return !isTransient(err)
 	}
 	return slices.ContainsFunc(surplus, func(s rbac.Subject) bool { return existing[s.Name] })
 }
 
-// mayPass reports whether a request has failed without the API server's refusal, so that a repetition may succeed.
-func mayPass(err error) bool {
+// isTransient reports whether a request has failed without the API server's refusal, so that a repetition may succeed.
+func isTransient(err error) bool {
 	unanswered := explain(err).isUnreachable() && !apierrors.IsInternalError(err)
 	return unanswered || apierrors.IsConflict(err)
 }
 
 // currentRoster compares accounts with the latest state, because a person can have been resumed since the attempt began.
-func (t *task) currentRoster() *roster {
+func (t *cloudTask) currentRoster() *accountRoster {
 	view, row, _, ok := t.current()
 	if !ok {
-		return &roster{}
+		return &accountRoster{}
 	}
-	return newRoster(view, row, t.worker.cfg.Now())
+	return newAccountRoster(view, row, t.worker.cfg.Now())
 }
 
-func (t *task) deleteAccounts(ctx context.Context, c *connection, staying map[string]bool) error {
+func (t *cloudTask) deleteAccounts(ctx context.Context, c *clusterConnection, staying map[string]bool) error {
 	var obsolete []metav1.Object
 	kinds := []schema.GroupVersionResource{serviceAccounts}
 	err := t.eachObject(ctx, c, kinds, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
@@ -86,7 +86,7 @@ func (t *task) deleteAccounts(ctx context.Context, c *connection, staying map[st
 }
 
 // nonMembers uses no selector, because an account that has lost our labels still has its tokens.
-func (t *task) nonMembers(ctx context.Context, c *connection) (map[string]bool, error) {
+func (t *cloudTask) nonMembers(ctx context.Context, c *clusterConnection) (map[string]bool, error) {
 	accounts, err := c.selectAccounts(ctx, "")
 	teams := t.currentRoster()
 	names := make(map[string]bool)

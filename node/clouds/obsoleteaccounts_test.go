@@ -54,7 +54,7 @@ func (s *scene) breakWebhook(resource string) (repair func()) {
 func intercepting(method, resource string, before func(*http.Request) error) func(*Config) {
 	return func(c *Config) {
 		c.DriftCheckEvery = time.Hour // Otherwise the drift check could do the task's work.
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return tripper(func(r *http.Request) (*http.Response, error) {
 				if r.Method == method && strings.Contains(r.URL.Path, "/"+resource+"/") {
 					if err := before(r); err != nil {
