@@ -45,13 +45,13 @@ func TestReview(t *testing.T) {
 	_, err = r.Review(t.Context(), "")
 	require.ErrorIs(t, err, podtoken.ErrRefused, "a probe gets an answer")
 
-	gone := k.PodToken("staging", "web-1", k.CreatePod("staging", "web-1"), audience)
+	deleted := k.PodToken("staging", "web-1", k.CreatePod("staging", "web-1"), audience)
 	k.DeletePod("staging", "web-1")
 	k.CreatePod("staging", "web-1") // same name, another UID
 	// (The API server caches a reviewed token for 10 s, so this one was not reviewed before.)
 
 	for name, token := range map[string]string{
-		"of a pod that was deleted": gone,
+		"of a pod that was deleted": deleted,
 		"for the API server":        k.PodToken("staging", "web-0", uid),
 		"for another audience":      k.PodToken("staging", "web-0", uid, "vault"),
 		// Kubernetes tolerates one minute.
@@ -77,14 +77,14 @@ func TestReview(t *testing.T) {
 	require.NoError(t, err)
 	cache := podtoken.NewCache(r, audience)
 	ctx, stop := context.WithCancel(t.Context())
-	var following sync.WaitGroup
-	following.Go(func() { cache.FollowKeys(ctx, keys.PublicKeys, slog.New(slog.DiscardHandler)) })
+	var reloading sync.WaitGroup
+	reloading.Go(func() { cache.FollowKeys(ctx, keys.PublicKeys, slog.New(slog.DiscardHandler)) })
 	require.Eventually(t, func() bool {
 		presumed, _ := cache.Presume(good)
 		return presumed == pod
 	}, time.Minute, 20*time.Millisecond, "the signature gives the same pod as the review")
 	stop()
-	following.Wait()
+	reloading.Wait()
 
 	k.Stop()
 	_, err = r.Review(t.Context(), good)

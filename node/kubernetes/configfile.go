@@ -21,8 +21,8 @@ import (
 // password.
 var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
 
-// fromFile reads the current context of a kubeconfig.
-func fromFile(name string, files *reload.Files) (*rest.Config, error) {
+// configFromFile reads the current context of a kubeconfig.
+func configFromFile(name string, files *reload.Files) (*rest.Config, error) {
 	files.Add(name)
 	raw, err := textfile.ReadUpTo(name, textfile.MaxDocument)
 	if err != nil {
@@ -51,21 +51,21 @@ func fromFile(name string, files *reload.Files) (*rest.Config, error) {
 			cmp.Or(mentionedField.FindString(err.Error()), "current-context"))
 	}
 	files.Add(config.CAFile, config.CertFile, config.KeyFile, config.BearerTokenFile)
-	embedMarked(&config.CAFile, &config.CAData)
-	embedMarked(&config.CertFile, &config.CertData)
-	embedMarked(&config.KeyFile, &config.KeyData)
+	embedFilesWithBOM(&config.CAFile, &config.CAData)
+	embedFilesWithBOM(&config.CertFile, &config.CertData)
+	embedFilesWithBOM(&config.KeyFile, &config.KeyData)
 	kubeconfig.DecodePEM(&config.CAData, &config.CertData, &config.KeyData)
 	var token []byte
-	embedMarked(&config.BearerTokenFile, &token)
+	embedFilesWithBOM(&config.BearerTokenFile, &token)
 	if token != nil {
 		config.BearerToken = string(bytes.TrimSpace(token))
 	}
 	return config, nil
 }
 
-// embedMarked works around client-go's inability to read files that begin with a byte-order mark. If the file *name has such
-// a mark, embedMarked stores the decoded content in *data and clears *name, so that client-go uses the data instead.
-func embedMarked(name *string, data *[]byte) {
+// embedFilesWithBOM works around client-go's inability to read files that begin with a byte-order mark. If the file *name has such
+// a mark, embedFilesWithBOM stores the decoded content in *data and clears *name, so that client-go uses the data instead.
+func embedFilesWithBOM(name *string, data *[]byte) {
 	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
 	defer clear(raw)
 	if err != nil || !textfile.HasMark(raw) {

@@ -101,9 +101,9 @@ func ownToken(config *rest.Config) string {
 
 func readConfig(source string, files *reload.Files) (config *rest.Config, err error) {
 	if source != InCluster {
-		config, err = fromFile(source, files)
+		config, err = configFromFile(source, files)
 	} else {
-		config, err = fromPod(rest.InClusterConfig, files)
+		config, err = configFromPod(rest.InClusterConfig, files)
 	}
 	if err != nil {
 		return nil, err
@@ -111,9 +111,9 @@ func readConfig(source string, files *reload.Files) (config *rest.Config, err er
 	return config, requireTLS(config)
 }
 
-// fromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the address is
+// configFromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the address is
 // internal, and as an IP address it matches no name in NO_PROXY.
-func fromPod(load func() (*rest.Config, error), files *reload.Files) (*rest.Config, error) {
+func configFromPod(load func() (*rest.Config, error), files *reload.Files) (*rest.Config, error) {
 	config, err := load()
 	if err != nil {
 		return nil, err
@@ -251,8 +251,8 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 		return reject("the audience is not %q", r.audience)
 	}
 	account, found := strings.CutPrefix(status.User.Username, serviceAccountPrefix)
-	namespace, name, both := strings.Cut(account, ":")
-	if !found || !both || namespace == "" || name == "" {
+	namespace, name, hasColon := strings.Cut(account, ":")
+	if !found || !hasColon || namespace == "" || name == "" {
 		return reject("not a service account token")
 	}
 	podName := status.User.Extra[extraPodName]

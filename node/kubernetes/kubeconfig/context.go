@@ -18,7 +18,7 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 	if config.CurrentContext == "" && len(names) == 1 {
 		config.CurrentContext = names[0]
 	}
-	choice := "choose one of " + listed(names) + " with " + howToSelect
+	choice := "choose one of " + formatNames(names) + " with " + howToSelect
 	context := config.Contexts[config.CurrentContext]
 	switch {
 	case len(names) == 0:
@@ -40,8 +40,8 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 	return cluster, user, checkRedacted(cluster, user)
 }
 
-// listed formats up to ten names for an error message.
-func listed(names []string) string {
+// formatNames formats up to ten names for an error message.
+func formatNames(names []string) string {
 	const most = 10
 	var quoted []string
 	for _, name := range names[:min(len(names), most)] {

@@ -122,6 +122,6 @@ func fromSecret(text []byte) ([]byte, error) {
 	case 1:
 		return found[keys[0]], nil
 	default:
-		return nil, refuse("", "a Secret with kubeconfigs in "+listed(keys)+": extract one with "+extract)
+		return nil, refuse("", "a Secret with kubeconfigs in "+formatNames(keys)+": extract one with "+extract)
 	}
 }

@@ -54,20 +54,20 @@ func DecodePEM(fields ...*[]byte) {
 	}
 }
 
-// registered is the name of all entries in a canonical kubeconfig.
-const registered = "registered"
+// canonicalName is the name of all entries in a canonical kubeconfig.
+const canonicalName = "registered"
 
 // canonical returns a minimal kubeconfig that contains only the fields that Parse understands.
 func canonical(public Public, secret *credential) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
-	config.Clusters[registered] = public.cluster()
-	config.AuthInfos[registered] = &clientcmdapi.AuthInfo{
+	config.Clusters[canonicalName] = public.cluster()
+	config.AuthInfos[canonicalName] = &clientcmdapi.AuthInfo{
 		Token:                 secret.token,
 		ClientCertificateData: secret.certificate,
 		ClientKeyData:         secret.key,
 	}
-	config.Contexts[registered] = &clientcmdapi.Context{Cluster: registered, AuthInfo: registered}
-	config.CurrentContext = registered
+	config.Contexts[canonicalName] = &clientcmdapi.Context{Cluster: canonicalName, AuthInfo: canonicalName}
+	config.CurrentContext = canonicalName
 	text, err := clientcmd.Write(*config)
 	if err != nil {
 		return nil, refuse("", "cannot encode it")

@@ -31,7 +31,7 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 		return secret, nil
 	}
 	var err error
-	secret.certificate, secret.key, secret.notAfter, err = pair(u.ClientCertificateData, u.ClientKeyData)
+	secret.certificate, secret.key, secret.notAfter, err = checkKeyPair(u.ClientCertificateData, u.ClientKeyData)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +65,9 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 	return nil
 }
 
-// pair checks that a PEM certificate and a PEM private key belong together. It returns both without any other PEM blocks,
+// checkKeyPair checks that a PEM certificate and a PEM private key belong together. It returns both without any other PEM blocks,
 // and the time at which the certificate expires.
-func pair(certificate, key []byte) (cert, private []byte, notAfter time.Time, err error) {
+func checkKeyPair(certificate, key []byte) (cert, private []byte, notAfter time.Time, err error) {
 	cert, leaf, err := certificates("user.client-certificate-data", certificate, true)
 	if err != nil {
 		return nil, nil, notAfter, err

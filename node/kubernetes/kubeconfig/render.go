@@ -47,7 +47,7 @@ func Render(user, namespace string, entries []Entry) ([]byte, error) {
 		if e.Token != "" {
 			return &clientcmdapi.AuthInfo{Token: e.Token}, nil
 		}
-		certificate, key, _, err := pair(e.Certificate, e.Key)
+		certificate, key, _, err := checkKeyPair(e.Certificate, e.Key)
 		if err != nil {
 			return nil, err
 		}

@@ -32,7 +32,7 @@ const (
 const (
 	// checkEvery is the longest time between two checks.
 	checkEvery = 30 * time.Second
-	retry      = time.Second
+	retryAfter = time.Second
 	// removeTimeout bounds the removal of the label when the leadership ends.
 	removeTimeout = time.Second
 )
@@ -65,7 +65,7 @@ func New(cfg Config) (*Controller, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	short, err := kubeclient.NewCore(cfg.Kubernetes, nil)
+	timedClient, err := kubeclient.NewCore(cfg.Kubernetes, nil)
 	if err != nil {
 		return nil, fmt.Errorf("leader label: %w", err)
 	}
@@ -75,7 +75,7 @@ func New(cfg Config) (*Controller, error) {
 	if err != nil {
 		return nil, fmt.Errorf("leader label: %w", err)
 	}
-	return &Controller{cfg: cfg, pods: short.Pods(cfg.Namespace), podWatches: long.Pods(cfg.Namespace)}, nil
+	return &Controller{cfg: cfg, pods: timedClient.Pods(cfg.Namespace), podWatches: long.Pods(cfg.Namespace)}, nil
 }
 
 // Name implements [node.Controller].
@@ -116,7 +116,7 @@ func (c *Controller) keepLabeled(ctx context.Context) error {
 		wait = checkEvery
 		err := c.reconcile(ctx, labeled)
 		if err != nil && ctx.Err() == nil {
-			wait = retry
+			wait = retryAfter
 			if err.Error() != lastError {
 				c.cfg.Logger.Warn("cannot label leader pod", "pod", c.cfg.Namespace+"/"+c.cfg.Pod, "error", err)
 			}
@@ -179,7 +179,7 @@ func (c *Controller) ownPod(ctx context.Context) (*v1.Pod, error) {
 	}
 	pod, err := c.pods.Get(ctx, c.cfg.Pod, metav1.GetOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("read own pod: %s", reason(err))
+		return nil, fmt.Errorf("read own pod: %s", stableErrorText(err))
 	}
 	c.self = pod
 	return pod, nil
@@ -202,7 +202,7 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 	case replaced:
 		return fmt.Errorf("label pod %s: %w", pod.Name, ErrReplaced)
 	}
-	return fmt.Errorf("label pod %s: %s", pod.Name, reason(err))
+	return fmt.Errorf("label pod %s: %s", pod.Name, stableErrorText(err))
 }
 
 // removeLabel tries once to remove the label from this pod. If that fails, the next leader removes it.
@@ -227,9 +227,9 @@ func sameController(a, b *v1.Pod) bool {
 	return x != nil && y != nil && x.UID == y.UID
 }
 
-// reason reduces a Kubernetes error to a fixed text without varying details. A failure that repeats then has the same text,
+// stableErrorText reduces a Kubernetes error to a fixed text without varying details. A failure that repeats then has the same text,
 // and is logged only once.
-func reason(err error) string {
+func stableErrorText(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)
 	}

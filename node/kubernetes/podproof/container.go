@@ -25,9 +25,9 @@ func runningReason(pod *core.Pod) string {
 		names    []string
 		statuses []core.ContainerStatus
 	}{
-		{"init container ", names(pod.Spec.InitContainers), pod.Status.InitContainerStatuses},
-		{"container ", names(pod.Spec.Containers), pod.Status.ContainerStatuses},
-		{"ephemeral container ", ephemeral(pod.Spec.EphemeralContainers), pod.Status.EphemeralContainerStatuses},
+		{"init container ", containerNames(pod.Spec.InitContainers), pod.Status.InitContainerStatuses},
+		{"container ", containerNames(pod.Spec.Containers), pod.Status.ContainerStatuses},
+		{"ephemeral container ", ephemeralNames(pod.Spec.EphemeralContainers), pod.Status.EphemeralContainerStatuses},
 	} {
 		for _, name := range kind.names {
 			of := func(s core.ContainerStatus) bool { return s.Name == name }
@@ -49,7 +49,7 @@ func runningReason(pod *core.Pod) string {
 	return ""
 }
 
-func names(containers []core.Container) []string {
+func containerNames(containers []core.Container) []string {
 	list := make([]string, len(containers))
 	for i := range containers {
 		list[i] = containers[i].Name
@@ -57,7 +57,7 @@ func names(containers []core.Container) []string {
 	return list
 }
 
-func ephemeral(containers []core.EphemeralContainer) []string {
+func ephemeralNames(containers []core.EphemeralContainer) []string {
 	list := make([]string, len(containers))
 	for i := range containers {
 		list[i] = containers[i].Name

@@ -37,13 +37,13 @@ type Config struct {
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.2 and 15 seconds.
 	RetryMin, RetryMax time.Duration
 
-	// wrap lets tests intercept requests.
-	wrap func(http.RoundTripper) http.RoundTripper
+	// wrapTransport lets tests intercept requests.
+	wrapTransport func(http.RoundTripper) http.RoundTripper
 	// now returns the current time. Tests replace it.
 	now func() time.Time
-	// lagging is how long an existing pod may be missing from the watcher's list, since a watch can be slightly behind. If a
+	// maxWatchLag is how long an existing pod may be missing from the watcher's list, since a watch can be slightly behind. If a
 	// pod is missing for longer, the watcher lists the pods again. relistPause is the minimum time between two such lists.
-	lagging, relistPause time.Duration
+	maxWatchLag, relistPause time.Duration
 	// withdrawAfter is how long to wait after a pod was deleted before its pending request for keys is withdrawn.
 	withdrawAfter time.Duration
 }
@@ -72,8 +72,8 @@ func (c Config) complete() (Config, error) {
 	if c.now == nil {
 		c.now = time.Now
 	}
-	if c.lagging <= 0 {
-		c.lagging = 3 * time.Second
+	if c.maxWatchLag <= 0 {
+		c.maxWatchLag = 3 * time.Second
 	}
 	if c.relistPause <= 0 {
 		c.relistPause = 30 * time.Second

@@ -12,62 +12,62 @@ import (
 // maxLookups limits concurrent reads.
 const maxLookups = 8
 
-// confirmer reads individual pods that are missing from the watcher's list, to confirm that they were deleted. If such a pod
+// deletionConfirmer reads individual pods that are missing from the watcher's list, to confirm that they were deleted. If such a pod
 // still exists, the list is wrong and the pods are listed again. The confirmer also reads Kubernetes nodes, for example to
 // confirm a taint.
-type confirmer struct {
+type deletionConfirmer struct {
 	w        *Watcher
 	answered chan struct{} // answered signals that there are new results.
 	wake     chan struct{}
 
-	mu       sync.Mutex
-	wanted   map[string]*lookup // The key is a pod's UID, or "/" followed by the name of a Kubernetes node.
-	pass     int
-	relisted time.Time
+	mu        sync.Mutex
+	wanted    map[string]*lookup // The key is a pod's UID, or "/" followed by the name of a Kubernetes node.
+	iteration int
+	relisted  time.Time
 }
 
 // lookup is a pending read of a pod or of a Kubernetes node.
 type lookup struct {
-	pod      *fsmpb.Pod // Exactly one of pod and node is set.
-	node     string
-	pass     int
-	due      time.Time
-	failures int
-	found    int // found counts the reads that found the pod still existing.
+	pod       *fsmpb.Pod // Exactly one of pod and node is set.
+	node      string
+	iteration int
+	due       time.Time
+	failures  int
+	found     int // found counts the reads that found the pod still existing.
 }
 
-func newConfirmer(w *Watcher) *confirmer {
-	return &confirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
+func newDeletionConfirmer(w *Watcher) *deletionConfirmer {
+	return &deletionConfirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
 }
 
 // begin starts collecting the lookups that one iteration of the control loop needs. The loop requests them with
-// [confirmer.want] and [confirmer.wantNode]. Then [confirmer.end] drops every lookup that this iteration did not request.
-func (c *confirmer) begin() {
+// [deletionConfirmer.want] and [deletionConfirmer.wantNode]. Then [deletionConfirmer.end] drops every lookup that this iteration did not request.
+func (c *deletionConfirmer) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pass++
+	c.iteration++
 }
 
-func (c *confirmer) want(pod *fsmpb.Pod) { c.add(pod.GetUid(), lookup{pod: pod}) }
+func (c *deletionConfirmer) want(pod *fsmpb.Pod) { c.add(pod.GetUid(), lookup{pod: pod}) }
 
 // wantNode schedules a consistent read of a Kubernetes node. The control loop must call it in every iteration for as long as
 // it needs the read.
-func (c *confirmer) wantNode(name string) { c.add("/"+name, lookup{node: name}) }
+func (c *deletionConfirmer) wantNode(name string) { c.add("/"+name, lookup{node: name}) }
 
-func (c *confirmer) add(key string, l lookup) {
+func (c *deletionConfirmer) add(key string, l lookup) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.wanted[key] == nil {
 		c.wanted[key] = &l
 	}
-	c.wanted[key].pass = c.pass
+	c.wanted[key].iteration = c.iteration
 }
 
-func (c *confirmer) end() {
+func (c *deletionConfirmer) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for uid, l := range c.wanted {
-		if l.pass != c.pass {
+		if l.iteration != c.iteration {
 			delete(c.wanted, uid)
 		}
 	}
@@ -85,7 +85,7 @@ func notify(ch chan<- struct{}) {
 	}
 }
 
-func (c *confirmer) run(ctx context.Context) {
+func (c *deletionConfirmer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		list, pause := c.due(time.Now())
 		if len(list) == 0 {
@@ -94,7 +94,7 @@ func (c *confirmer) run(ctx context.Context) {
 		}
 		var running sync.WaitGroup
 		for _, l := range list {
-			running.Go(func() { c.ask(ctx, l) })
+			running.Go(func() { c.runLookup(ctx, l) })
 		}
 		running.Wait()
 		notify(c.answered)
@@ -102,7 +102,7 @@ func (c *confirmer) run(ctx context.Context) {
 }
 
 // due returns up to maxLookups lookups that should run now. If there are none, pause is the time until the next one.
-func (c *confirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
+func (c *deletionConfirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pause = time.Hour
@@ -119,13 +119,13 @@ func (c *confirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
 	return list, pause
 }
 
-func (c *confirmer) ask(ctx context.Context, l *lookup) {
-	var gone bool
+func (c *deletionConfirmer) runLookup(ctx context.Context, l *lookup) {
+	var deleted bool
 	var err error
 	if l.node != "" {
 		err = c.w.confirmNode(ctx, l.node)
 	} else {
-		gone, err = c.w.confirm(ctx, l.pod)
+		deleted, err = c.w.confirm(ctx, l.pod)
 	}
 	if ctx.Err() != nil {
 		return
@@ -136,12 +136,12 @@ func (c *confirmer) ask(ctx context.Context, l *lookup) {
 	switch {
 	case err != nil:
 		l.failures++
-		l.due = now.Add(c.w.cfg.pauseAfter(l.failures))
+		l.due = now.Add(c.w.cfg.backoffAfter(l.failures))
 		c.w.noteConfirmProblem(explain(err))
 	case l.node != "":
 		delete(c.wanted, "/"+l.node)
 		c.w.noteConfirmProblem(reason{})
-	case gone:
+	case deleted:
 		delete(c.wanted, l.pod.GetUid())
 		c.w.noteConfirmProblem(reason{})
 	default:
@@ -152,10 +152,10 @@ func (c *confirmer) ask(ctx context.Context, l *lookup) {
 // relistLocked handles a pod that exists in Kubernetes but is missing from the watcher's list. The first time, it only
 // schedules another read, because the watch may be behind. If the pod is still missing then, it makes the watcher list the
 // pods again.
-func (c *confirmer) relistLocked(l *lookup, now time.Time) {
+func (c *deletionConfirmer) relistLocked(l *lookup, now time.Time) {
 	l.found++
 	l.failures = 0
-	l.due = now.Add(c.w.cfg.lagging)
+	l.due = now.Add(c.w.cfg.maxWatchLag)
 	if l.found == 1 {
 		return
 	}

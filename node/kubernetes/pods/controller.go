@@ -24,12 +24,12 @@ type Session interface {
 
 const (
 	maxObservations = 500 // This many observations fit into one command.
-	// coalesce is how long the control loop waits after a change, so that it can handle further changes in the same
+	// coalesceFor is how long the control loop waits after a change, so that it can handle further changes in the same
 	// iteration.
-	coalesce = 20 * time.Millisecond
-	// busyShare throttles the control loop. After each iteration, the loop sleeps at least busyShare times as long as the
+	coalesceFor = 20 * time.Millisecond
+	// throttleFactor throttles the control loop. After each iteration, the loop sleeps at least throttleFactor times as long as the
 	// iteration took. So the loop is busy for at most a tenth of the time.
-	busyShare = 9
+	throttleFactor = 9
 	// maxPause is the longest time between two iterations of the control loop, in case a notification is missed.
 	maxPause = time.Minute
 	// proposeAgainAfter is the retry delay for a report about a pod (an observation) that was proposed, but did not change
@@ -50,9 +50,9 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer owned.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &run{
+	r := &controlLoop{
 		w: c.w, session: s, proposed: make(map[observationKey]time.Time),
-		confirmer: newConfirmer(c.w), keyEvents: newKeyEvents(c.w),
+		confirmer: newDeletionConfirmer(c.w), keyEvents: newKeyEvents(c.w),
 	}
 	c.w.metrics.begin(s)
 	defer c.w.metrics.end()
@@ -62,31 +62,31 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 		view := s.View()
 		changed := view.WatchHolders()
 		began := time.Now()
-		identity, list := r.pass(view)
+		identity, list := r.iterate(view)
 		took := time.Since(began)
 		if err := errors.Join(r.propose(ctx, identity, list), r.withdraw(ctx, view)); err != nil && ctx.Err() == nil {
 			failures++
 			c.w.log.Warn("cannot report pod status: retrying", "observations", len(list), "error", err)
-			sleep.UnlessCalled(ctx, c.w.cfg.pauseAfter(failures), nil)
+			sleep.UnlessCalled(ctx, c.w.cfg.backoffAfter(failures), nil)
 			continue
 		}
 		failures = 0
 		if len(list) == 0 {
 			r.wait(ctx, changed)
 		}
-		sleep.UnlessCalled(ctx, max(coalesce, busyShare*took), nil)
+		sleep.UnlessCalled(ctx, max(coalesceFor, throttleFactor*took), nil)
 	}
 	return nil
 }
 
-// run holds the state of the controller during one leadership session.
-type run struct {
+// controlLoop holds the state of the controller during one leadership session.
+type controlLoop struct {
 	w       *Watcher
 	session Session
 	// proposed records when observations were proposed that the state machine may have ignored. They are held back for
 	// proposeAgainAfter. Otherwise every iteration would find them missing from the state and propose them again.
 	proposed  map[observationKey]time.Time
-	confirmer *confirmer
+	confirmer *deletionConfirmer
 	keyEvents *keyEvents
 	// unwatchedPods is the last logged text about pods in unwatched namespaces.
 	unwatchedPods string
@@ -102,64 +102,64 @@ type observationKey struct {
 	detail string
 }
 
-func keyOf(o *fsmpb.PodObservation) observationKey {
+func observationKeyOf(o *fsmpb.PodObservation) observationKey {
 	return observationKey{o.GetPod().GetUid(), o.GetFence(), o.GetKind(), o.GetProof().GetKind(), o.GetCode(), o.GetDetail()}
 }
 
-// pass is one iteration of the control loop. It checks the pod of every allocation, and returns the observations that the
+// iterate is one iteration of the control loop. It checks the pod of every allocation, and returns the observations that the
 // replicated state does not have yet. identity says which Kubernetes cluster the observations come from.
-func (r *run) pass(view *fsm.View) (identity string, list []*fsmpb.PodObservation) {
+func (l *controlLoop) iterate(view *fsm.View) (identity string, list []*fsmpb.PodObservation) {
 	now := time.Now()
-	for key, at := range r.proposed {
+	for key, at := range l.proposed {
 		if now.Sub(at) > proposeAgainAfter {
-			delete(r.proposed, key)
+			delete(l.proposed, key)
 		}
 	}
-	identity = r.w.listedIdentity()
-	r.confirmer.begin()
-	r.keyEvents.begin()
+	identity = l.w.listedIdentity()
+	l.confirmer.begin()
+	l.keyEvents.begin()
 	for a := range view.Allocations() {
-		r.keyEvents.update(view, a)
+		l.keyEvents.update(view, a)
 		if identity == "" || a.GetProof() != nil {
 			continue
 		}
-		if o := r.checkPod(view, a, identity); o != nil {
-			if _, recent := r.proposed[keyOf(o)]; !recent {
+		if o := l.checkPod(view, a, identity); o != nil {
+			if _, recent := l.proposed[observationKeyOf(o)]; !recent {
 				list = append(list, o)
 			}
 		}
 	}
-	r.confirmer.end()
-	r.keyEvents.end(view)
-	r.logUnwatchedPods(view)
+	l.confirmer.end()
+	l.keyEvents.end(view)
+	l.logUnwatchedPods(view)
 	return identity, list
 }
 
 // checkPod returns the observation to propose for the pod of one allocation. It returns nil if there is nothing new, or if
 // the pod or its Kubernetes node must be read from the API server before anything can be decided.
-func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
+func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if o := otherClusterObservation(view, a, identity); o != nil {
 		return o
 	}
-	e, ask := r.w.evidence(a, identity)
+	e, ask := l.w.evidence(a, identity)
 	if ask {
 		if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity {
-			r.confirmer.want(a.GetPod())
+			l.confirmer.want(a.GetPod())
 		}
 		return nil
 	}
 	d := podproof.Decide(a.GetPod().GetUid(), e)
-	r.keyEvents.updateTerminating(a, d)
-	if d.Kind == podproof.OutOfService && !r.w.isConfirmedOff(e.NodeStatus) {
-		r.confirmer.wantNode(e.NodeStatus.Name)
+	l.keyEvents.updateTerminating(a, d)
+	if d.Kind == podproof.OutOfService && !l.w.isConfirmedOutOfService(e.NodeStatus) {
+		l.confirmer.wantNode(e.NodeStatus.Name)
 		return nil
 	}
 	o := newObservation(a, e, d, identity)
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN && a.GetNode() == "" && o.GetNode() != "" {
 		// The pod's Kubernetes node is recorded only once, so wait until the UID of that node is known.
-		if known, ask := r.w.isNodeKnown(e); !known {
+		if known, ask := l.w.isNodeKnown(e); !known {
 			if ask {
-				r.confirmer.wantNode(o.GetNode())
+				l.confirmer.wantNode(o.GetNode())
 			}
 			return nil
 		}
@@ -180,16 +180,16 @@ func (w *Watcher) listedIdentity() string {
 }
 
 // propose proposes the observations in batches of at most maxObservations.
-func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObservation) error {
+func (l *controlLoop) propose(ctx context.Context, identity string, list []*fsmpb.PodObservation) error {
 	for len(list) > 0 {
 		n := min(len(list), maxObservations)
 		for _, o := range list[:n] {
-			o.WaitMs = uint64(r.w.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
+			o.WaitMs = uint64(l.w.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
 			if o.GetProof() != nil {
-				o.Proof.By = "node " + r.w.cfg.Node
+				o.Proof.By = "node " + l.w.cfg.Node
 			}
 		}
-		value, err := r.session.Propose(ctx, &fsmpb.Command{
+		value, err := l.session.Propose(ctx, &fsmpb.Command{
 			Caller: fsmpb.ControllerCaller(auditName),
 			Body:   fsmpb.BodyOf(&fsmpb.ObservePods{KubernetesUid: identity, Pods: list[:n]}),
 		})
@@ -200,47 +200,47 @@ func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObs
 		changed := value == fsm.ObservedPods(n)
 		for _, o := range list[:n] {
 			if !changed {
-				r.proposed[keyOf(o)] = now
+				l.proposed[observationKeyOf(o)] = now
 			}
-			r.logObservation(o)
+			l.logObservation(o)
 		}
 		list = list[n:]
 	}
 	return nil
 }
 
-func (r *run) logObservation(o *fsmpb.PodObservation) {
+func (l *controlLoop) logObservation(o *fsmpb.PodObservation) {
 	pod := o.GetPod().FullName()
 	switch o.GetKind() {
 	case fsmpb.PodObservation_KIND_PROVEN:
-		r.w.metrics.proof(o.GetProof().GetKind())
-		r.w.log.Info("pod termination proven",
+		l.w.metrics.proof(o.GetProof().GetKind())
+		l.w.log.Info("pod termination proven",
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
-		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
+		a := l.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
 		// The keys of a pod that is gone normally go into quarantine. Keys that never left the remote signer are freed at
 		// once instead, and the pod's allocation then no longer exists.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
-			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
+			l.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return
 		}
-		r.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail(), "ended by",
-			endedBy(a))
+		l.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail(), "ended by",
+			quarantineEndAdvice(a))
 	default:
-		r.w.log.Debug("pod observed", "pod", pod, "uid", o.GetPod().GetUid(), "node", o.GetNode(), "code", o.GetCode())
+		l.w.log.Debug("pod observed", "pod", pod, "uid", o.GetPod().GetUid(), "node", o.GetNode(), "code", o.GetCode())
 	}
 }
 
 // wait waits for a change of the state or of pods.
-func (r *run) wait(ctx context.Context, changed fsm.Changes) {
-	ctx, stop := context.WithTimeout(ctx, min(maxPause, r.w.cfg.withdrawAfter))
+func (l *controlLoop) wait(ctx context.Context, changed fsm.Changes) {
+	ctx, stop := context.WithTimeout(ctx, min(maxPause, l.w.cfg.withdrawAfter))
 	defer stop()
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer stop()
 		select {
-		case <-r.w.changed:
-		case <-r.confirmer.answered:
+		case <-l.w.changed:
+		case <-l.confirmer.answered:
 		case <-ctx.Done():
 		}
 	})
@@ -249,8 +249,8 @@ func (r *run) wait(ctx context.Context, changed fsm.Changes) {
 	watching.Wait()
 }
 
-// pauseAfter returns the backoff after this many consecutive failures, counted from 1.
-func (c *Config) pauseAfter(failures int) time.Duration {
+// backoffAfter returns the backoff after this many consecutive failures, counted from 1.
+func (c *Config) backoffAfter(failures int) time.Duration {
 	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
 	return sleep.Jitter(backoff.After(failures))
 }

@@ -76,7 +76,7 @@ func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodS
 
 // confirm checks with a consistent read whether a pod that is missing from the watcher's list still exists. If the pod was
 // deleted or replaced, confirm records this in w.absent and returns true.
-func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err error) {
+func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, err error) {
 	w.mu.RLock()
 	before := w.identity
 	w.mu.RUnlock()
@@ -111,12 +111,12 @@ type confirmation struct {
 	at  time.Time
 }
 
-// isConfirmedOff reports whether a recent consistent read confirmed that exactly this Kubernetes node is out of service and
+// isConfirmedOutOfService reports whether a recent consistent read confirmed that exactly this Kubernetes node is out of service and
 // not ready. The watch alone is not enough: it may be outdated, and the Kubernetes node may be running again.
-func (w *Watcher) isConfirmedOff(status podproof.NodeStatus) bool {
+func (w *Watcher) isConfirmedOutOfService(status podproof.NodeStatus) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	confirmed, known := w.confirmedOff[status.Name]
+	confirmed, known := w.confirmedOutOfService[status.Name]
 	return known && confirmed.uid == status.UID && w.cfg.now().Sub(confirmed.at) < confirmationValidFor
 }
 
@@ -133,7 +133,7 @@ func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 }
 
 // confirmNode fetches a Kubernetes node with a consistent read and stores its status. If the node is out of service and not
-// ready, confirmNode records that for isConfirmedOff.
+// ready, confirmNode records that for isConfirmedOutOfService.
 func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	w.mu.RLock()
 	before := w.identity
@@ -159,12 +159,12 @@ func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	case w.nodeStatuses[name] != watched:
 		// The watch reported a change during the read, and that may be newer than the answer. The control loop asks for
 		// another read if it still needs one.
-		delete(w.confirmedOff, name)
+		delete(w.confirmedOutOfService, name)
 		return nil
 	case status.Known && status.OutOfService && !status.Ready:
-		w.confirmedOff[name] = confirmation{status.UID, asked}
+		w.confirmedOutOfService[name] = confirmation{status.UID, asked}
 	default:
-		delete(w.confirmedOff, name)
+		delete(w.confirmedOutOfService, name)
 	}
 	w.putNodeLocked(&status)
 	return nil

@@ -54,8 +54,8 @@ func (l *line) wrap(next http.RoundTripper) http.RoundTripper {
 }
 
 func (l *line) over(c *Config) {
-	c.wrap = l.wrap
-	c.lagging = 50 * time.Millisecond
+	c.wrapTransport = l.wrap
+	c.maxWatchLag = 50 * time.Millisecond
 	c.relistPause = 200 * time.Millisecond
 }
 
@@ -365,7 +365,7 @@ func testReturnedNode(t *testing.T, cluster *kubetest.Cluster) {
 	s.node("back", core.ConditionUnknown, core.TaintNodeOutOfService)
 	var deaf atomic.Bool
 	w := s.watch(cluster.Admin, func(c *Config) {
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return roundTrip(func(r *http.Request) (*http.Response, error) {
 				answer, err := next.RoundTrip(r)
 				if err == nil && r.URL.Path == "/api/v1/nodes" && r.URL.Query().Get("watch") != "" {
@@ -407,7 +407,7 @@ func testNodeReturnsDuringRead(t *testing.T, cluster *kubetest.Cluster) {
 		return w.nodeStatuses[name]
 	}
 	w = s.watch(cluster.Admin, func(c *Config) {
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return roundTrip(func(r *http.Request) (*http.Response, error) {
 				answer, err := next.RoundTrip(r)
 				if r.URL.Path == "/api/v1/nodes/"+name {
@@ -422,7 +422,7 @@ func testNodeReturnsDuringRead(t *testing.T, cluster *kubetest.Cluster) {
 	eventually(t, func() bool { return status().OutOfService }, "the node should be listed")
 
 	require.NoError(t, w.confirmNode(t.Context(), name))
-	require.False(t, w.isConfirmedOff(status()))
+	require.False(t, w.isConfirmedOutOfService(status()))
 	require.True(t, status().Ready)
 }
 

@@ -19,7 +19,7 @@ import (
 // because Events about ongoing states are repeated once per eventPeriod.
 type keyEvents struct {
 	w           *Watcher
-	pass        int
+	iteration   int
 	allocations map[podName]*keyState
 	waiting     map[podName]*keyState // waiting has the pods that wait for the keys of an earlier pod of the same name.
 	unreachable map[string]int64      // unreachable records, by pod UID, when EventKeysHeld was last posted.
@@ -27,20 +27,20 @@ type keyEvents struct {
 
 // keyState is the last seen state of an allocation or request.
 type keyState struct {
-	pass   int
-	uid    string
-	keys   int
-	fence  uint64
-	state  fsmpb.AllocationState
-	code   string
-	proof  fsmpb.Proof_Kind
-	period int64 // period says when an Event about this state was last posted (see Watcher.period).
+	iteration int
+	uid       string
+	keys      int
+	fence     uint64
+	state     fsmpb.AllocationState
+	code      string
+	proof     fsmpb.Proof_Kind
+	period    int64 // period says when an Event about this state was last posted (see Watcher.period).
 }
 
 // reported returns true if an earlier Event still covers the current state: the state has not changed, and the Event is not
 // yet due to be repeated.
 func (e *keyEvents) reported(was, is *keyState) bool {
-	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.repeats(was.period)
+	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.isRepeatDue(was.period)
 }
 
 func newKeyEvents(w *Watcher) *keyEvents {
@@ -49,14 +49,14 @@ func newKeyEvents(w *Watcher) *keyEvents {
 	}
 }
 
-func (e *keyEvents) begin() { e.pass++ }
+func (e *keyEvents) begin() { e.iteration++ }
 
 // update compares an allocation with its state in the previous iteration, and posts Events about the changes.
 func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
 	is := &keyState{
-		pass: e.pass, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(),
+		iteration: e.iteration, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(),
 		proof:  a.GetProof().GetKind(),
 		period: e.w.period(),
 	}
@@ -68,7 +68,7 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	if is.state == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		e.postWaiting(view, name, is, a)
 	}
-	if e.pass == 1 || is.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+	if e.iteration == 1 || is.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return
 	}
 	if e.reported(was, is) {
@@ -79,13 +79,13 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	case is.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
 		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %s expired: they become free%s. If the lease is renewed before that, "+
 			"the pod continues. Otherwise it never signs again until you delete it: %s",
-			format.Plural(is.keys, "key"), e.freeIn(view, a), deletion(name))
+			format.Plural(is.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
 	case is.proof != fsmpb.Proof_KIND_UNSPECIFIED:
 		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
-			format.Plural(is.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.freeIn(view, a))
+			format.Plural(is.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.whenFreeText(view, a))
 	default:
 		e.post(name, is.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
-			format.Plural(is.keys, "key"), codeOf(a), a.GetDetail(), endedBy(a), recovery(name, a))
+			format.Plural(is.keys, "key"), codeOf(a), a.GetDetail(), quarantineEndAdvice(a), recoveryAdvice(name, a))
 	}
 }
 
@@ -96,9 +96,9 @@ func codeOf(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// holder describes the pod of an allocation for use in an Event. It leaves out the expiry time of the lease, because each
+// describeHolder describes the pod of an allocation for use in an Event. It leaves out the expiry time of the lease, because each
 // renewal would otherwise change the Event's text and cause a new Event.
-func holder(a *fsmpb.Allocation) podproof.Holder {
+func describeHolder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
 	if a.GetLeaseUntilMs() > 0 {
@@ -107,26 +107,26 @@ func holder(a *fsmpb.Allocation) podproof.Holder {
 	return h
 }
 
-// endedBy returns a text for operators that lists the ways to end the quarantine of an allocation's keys.
-func endedBy(a *fsmpb.Allocation) string {
-	return strings.Join(podproof.EndedBy(codeOf(a), holder(a)), "; or ")
+// quarantineEndAdvice returns a text for operators that lists the ways to end the quarantine of an allocation's keys.
+func quarantineEndAdvice(a *fsmpb.Allocation) string {
+	return strings.Join(podproof.EndedBy(codeOf(a), describeHolder(a)), "; or ")
 }
 
-// recovery returns advice for a pod that may still run although its keys are in quarantine. It returns "" for other pods.
-func recovery(name podName, a *fsmpb.Allocation) string {
+// recoveryAdvice returns advice for a pod that may still run although its keys are in quarantine. It returns "" for other pods.
+func recoveryAdvice(name podName, a *fsmpb.Allocation) string {
 	switch codeOf(a) {
 	case podproof.CodeReleased, podproof.CodeContainerUnknown, podproof.CodeOtherKubernetes:
-		return " With a lease, this pod never signs again until you delete it: " + deletion(name)
+		return " With a lease, this pod never signs again until you delete it: " + deleteCommand(name)
 	}
 	return ""
 }
 
-func deletion(name podName) string {
+func deleteCommand(name podName) string {
 	return "kubectl delete pod -n " + name.namespace + " " + name.name
 }
 
-// freeIn returns a phrase that says when the keys become free. The allocation's pod must be proven to have stopped.
-func (e *keyEvents) freeIn(view *fsm.View, a *fsmpb.Allocation) string {
+// whenFreeText returns a phrase that says when the keys become free. The allocation's pod must be proven to have stopped.
+func (e *keyEvents) whenFreeText(view *fsm.View, a *fsmpb.Allocation) string {
 	//nolint:gosec // bounded by the state
 	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond
 	if left <= 0 {
@@ -153,12 +153,12 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 	if now.proof != fsmpb.Proof_KIND_UNSPECIFIED {
 		e.post(name, now.uid, false, EventKeysWaiting,
 			"waiting for %s of the previous pod (UID %s), which can no longer sign: they become free%s",
-			format.Plural(now.keys, "key"), is.uid, e.freeIn(view, a))
+			format.Plural(now.keys, "key"), is.uid, e.whenFreeText(view, a))
 		return
 	}
 	e.post(name, now.uid, true, EventKeysWaiting,
 		"waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. What ends the quarantine: %s",
-		now.keys, is.uid, codeOf(a), a.GetDetail(), endedBy(a))
+		now.keys, is.uid, codeOf(a), a.GetDetail(), quarantineEndAdvice(a))
 }
 
 // updateTerminating posts an Event if a pod cannot terminate because its Kubernetes node is unreachable.
@@ -168,18 +168,18 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 		delete(e.unreachable, uid)
 		return
 	}
-	if period, posted := e.unreachable[uid]; !posted || e.w.repeats(period) {
+	if period, posted := e.unreachable[uid]; !posted || e.w.isRepeatDue(period) {
 		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
 			"the pod keeps its %s (%s): %s. What releases them: %s",
-			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
+			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, describeHolder(a)), "; or "))
 	}
 }
 
 // end is called after each iteration of the control loop. It posts an Event for each allocation that no longer exists.
 func (e *keyEvents) end(view *fsm.View) {
 	for name, was := range e.allocations {
-		if was.pass != e.pass {
+		if was.iteration != e.iteration {
 			e.postFreed(name, was)
 			delete(e.allocations, name)
 			delete(e.unreachable, was.uid)

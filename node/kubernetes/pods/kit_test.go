@@ -35,8 +35,8 @@ const (
 // state is a replicated state with one replica, which applies commands immediately.
 type state struct {
 	*fsmtest.State
-	t     testing.TB
-	stock int
+	t           testing.TB
+	keysCreated int
 }
 
 func newState(t testing.TB, keys int) *state {
@@ -63,11 +63,11 @@ func (s *state) add(n int) {
 func (s *state) imports(n int) (keys [][]byte) {
 	s.t.Helper()
 	for range n {
-		s.stock++
-		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(s.stock)))
+		s.keysCreated++
+		sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(s.keysCreated)))
 		key := append(sum[:], sum[:fsm.PubkeyLength-len(sum)]...)
-		sealed := append(binary.BigEndian.AppendUint32(nil, 1), "sealed"...)
-		s.do(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}))
+		encrypted := append(binary.BigEndian.AppendUint32(nil, 1), "sealed"...)
+		s.do(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: encrypted}}}))
 		keys = append(keys, key)
 	}
 	return keys

@@ -24,9 +24,9 @@ import (
 // maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
 const maxRetrySteps = 30
 
-// fewRestarts caps the failure count that is used for the backoff before a watch is restarted. This keeps the backoff to a
+// maxRestartBackoffSteps caps the failure count that is used for the backoff before a watch is restarted. This keeps the backoff to a
 // second or two. A longer one would not help, because restarts are rare and have unrelated causes.
-const fewRestarts = 4
+const maxRestartBackoffSteps = 4
 
 // listWatch keeps one list up to date with a watch. The list holds either pods or the Kubernetes nodes.
 type listWatch struct {
@@ -53,12 +53,12 @@ func (l *listWatch) run(ctx context.Context) {
 	for again := 0; ctx.Err() == nil; again++ {
 		// Back off after a restart, so that repeated restarts do not become a busy loop.
 		if again > 0 {
-			sleep.UnlessCalled(ctx, l.w.cfg.pauseAfter(min(again, fewRestarts)), nil)
+			sleep.UnlessCalled(ctx, l.w.cfg.backoffAfter(min(again, maxRestartBackoffSteps)), nil)
 		}
 		lifetime, stop := l.begin(klog.NewContext(ctx, quiet))
 		cache.NewReflectorWithOptions(&cache.ListWatch{
-			ListWithContextFunc:  l.listing,
-			WatchFuncWithContext: l.watching,
+			ListWithContextFunc:  l.listForReflector,
+			WatchFuncWithContext: l.watchForReflector,
 		}, l.example, l.store, cache.ReflectorOptions{
 			Logger: &quiet, Name: l.name,
 			Backoff: &wait.Backoff{Duration: l.w.cfg.RetryMin, Cap: l.w.cfg.RetryMax, Factor: 2, Jitter: 0.5, Steps: maxRetrySteps},
@@ -77,8 +77,8 @@ func (l *listWatch) begin(ctx context.Context) (lifetime context.Context, stop c
 	return lifetime, stop
 }
 
-// listing identifies the Kubernetes cluster and then lists the objects.
-func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+// listForReflector identifies the Kubernetes cluster and then lists the objects.
+func (l *listWatch) listForReflector(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	if _, err := l.identify(ctx); err != nil {
 		return nil, l.noteError(ctx, err)
 	}
@@ -89,10 +89,10 @@ func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.
 	return list, nil
 }
 
-// watching opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers the
+// watchForReflector opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers the
 // initial list as events. Only a resumed watch delivers the events that were missed during an outage. So an attempt to resume
 // is repeated until it succeeds, or until the API server no longer has those events.
-func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+func (l *listWatch) watchForReflector(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	sendsAll := o.SendInitialEvents != nil && *o.SendInitialEvents
 	begins := o.ResourceVersion == "" || sendsAll
 	for failures := 1; ; failures++ {
@@ -100,7 +100,7 @@ func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.I
 		if err == nil || begins || ctx.Err() != nil || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 			return w, err
 		}
-		sleep.UnlessCalled(ctx, l.w.cfg.pauseAfter(failures), nil)
+		sleep.UnlessCalled(ctx, l.w.cfg.backoffAfter(failures), nil)
 	}
 }
 
@@ -121,7 +121,7 @@ func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool)
 		return nil, l.noteError(ctx, fmt.Errorf("watch %s: %w", l.name, err))
 	}
 	_ = l.noteError(ctx, nil)
-	return newWatchFilter(w, l.event), nil
+	return newWatchFilter(w, l.onEvent), nil
 }
 
 // identify reads the identity of the connected Kubernetes cluster. If the identity has changed, the watcher discards
@@ -163,9 +163,9 @@ func (l *listWatch) acceptList(take func()) error {
 	return nil
 }
 
-// event is called for each watch event before the event reaches the store. It remembers deleted pods, because only the
+// onEvent is called for each watch event before the event reaches the store. It remembers deleted pods, because only the
 // deletion event has a pod's last state.
-func (l *listWatch) event(e watch.Event) {
+func (l *listWatch) onEvent(e watch.Event) {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
 	l.lastEvent = l.w.cfg.now()

@@ -21,12 +21,12 @@ type metrics struct {
 }
 
 var (
-	descFollowed = gauge.Desc("pods_followed", "Pods that this node watches.")
-	descUp       = gauge.Desc("pod_watch_up", "1 while the pod watch works, 0 otherwise; code says why.", "code")
-	descAge      = gauge.Desc("pod_watch_age_seconds", "Time since the last event, of the pod or node watch without events for longest.")
-	descMissed   = gauge.Desc("pods_not_followed", "Pods holding keys in unwatched namespaces.")
-	descResting  = gauge.Desc("keys_resting", "Quarantined keys without proof of termination, by reason, on the leader.", "code")
-	descProven   = gauge.Desc("keys_proven", "Quarantined keys with proof of termination, by kind, on the leader.", "kind")
+	descWatched     = gauge.Desc("pods_followed", "Pods that this node watches.")
+	descUp          = gauge.Desc("pod_watch_up", "1 while the pod watch works, 0 otherwise; code says why.", "code")
+	descAge         = gauge.Desc("pod_watch_age_seconds", "Time since the last event, of the pod or node watch without events for longest.")
+	descUnwatched   = gauge.Desc("pods_not_followed", "Pods holding keys in unwatched namespaces.")
+	descQuarantined = gauge.Desc("keys_resting", "Quarantined keys without proof of termination, by reason, on the leader.", "code")
+	descProven      = gauge.Desc("keys_proven", "Quarantined keys with proof of termination, by kind, on the leader.", "kind")
 )
 
 func newMetrics(registry prometheus.Registerer, w *Watcher) (*metrics, error) {
@@ -58,7 +58,7 @@ func (m *metrics) proof(kind fsmpb.Proof_Kind) { m.proofs.WithLabelValues(proofL
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descFollowed, descUp, descAge, descMissed, descResting, descProven} {
+	for _, d := range []*prometheus.Desc{descWatched, descUp, descAge, descUnwatched, descQuarantined, descProven} {
 		ch <- d
 	}
 }
@@ -67,15 +67,15 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	emit := gauge.To(ch)
 	status := m.w.Status()
-	emit(descFollowed, float64(status.Pods))
+	emit(descWatched, float64(status.Pods))
 	emit(descUp, gauge.OneIf(status.Code == ""), status.Code)
 	emit(descAge, status.Age.Seconds())
-	emit(descMissed, float64(m.w.unwatchedPods(m.w.cfg.View()).pods))
+	emit(descUnwatched, float64(m.w.unwatchedPods(m.w.cfg.View()).pods))
 	s := m.session.Load()
 	if s == nil {
 		return
 	}
-	resting := map[string]int{}
+	quarantined := map[string]int{}
 	withProof := map[string]int{}
 	for a := range (*s).View().Allocations() {
 		switch {
@@ -83,11 +83,11 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		case a.GetProof() != nil:
 			withProof[proofLabel(a.GetProof().GetKind())] += len(a.GetKeys())
 		default:
-			resting[codeOf(a)] += len(a.GetKeys())
+			quarantined[codeOf(a)] += len(a.GetKeys())
 		}
 	}
-	for code, n := range resting {
-		emit(descResting, float64(n), code)
+	for code, n := range quarantined {
+		emit(descQuarantined, float64(n), code)
 	}
 	for kind, n := range withProof {
 		emit(descProven, float64(n), kind)

@@ -41,9 +41,9 @@ func TestMetricOfQuarantinedKeys(t *testing.T) {
 	w := unconnected(t, s, nil)
 	s.imports(3) // they rest from before they were imported
 	withProof := realisticPod(1)
-	rests := realisticPod(2)
+	quarantined := realisticPod(2)
 	s.allocate(withProof, 2)
-	s.allocate(rests, 3)
+	s.allocate(quarantined, 3)
 	release := func(i int, proof *fsmpb.Proof) {
 		a := s.allocation(realisticPod(i))
 		s.do(fsmpb.NewCommand(&fsmpb.Release{

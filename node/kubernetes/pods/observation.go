@@ -48,7 +48,7 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 			o.NodeUid = e.NodeUID
 			return withProof(o, fsmpb.Proof_KIND_OUT_OF_SERVICE)
 		}
-	case isGone(a, d):
+	case losesKeysWithoutProof(a, d):
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD || specificity(d.Code) > specificity(a.GetCode()) {
 			o.Kind = fsmpb.PodObservation_KIND_GONE
 			o.Code = d.Code
@@ -62,12 +62,12 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// isGone reports whether the pod loses its keys although there is no proof that it has stopped. There are two cases:
+// losesKeysWithoutProof reports whether the pod loses its keys although there is no proof that it has stopped. There are two cases:
 //
 //   - The decision d calls for a quarantine.
 //   - The pod uses the remote signer, and is being deleted on an unreachable Kubernetes node. It may still run, but the
 //     signer refuses its requests once it has lost its keys.
-func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
+func losesKeysWithoutProof(a *fsmpb.Allocation, d podproof.Decision) bool {
 	remotePodIsCutOff := a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 	return d.Kind == podproof.Quarantine || remotePodIsCutOff
 }

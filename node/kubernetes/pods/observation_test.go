@@ -92,9 +92,9 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 	require.Nil(t, otherClusterObservation(s.View(), a, "k"))
 	o := otherClusterObservation(s.View(), a, "other")
 	require.Equal(t, podproof.CodeOtherKubernetes, o.GetCode())
-	gone := podproof.Evidence{Presence: podproof.Gone}
-	require.Nil(t, newObservation(a, gone, podproof.Decide("u", gone), "other"))
-	require.NotNil(t, newObservation(a, gone, podproof.Decide("u", gone), "k"))
+	deleted := podproof.Evidence{Presence: podproof.Gone}
+	require.Nil(t, newObservation(a, deleted, podproof.Decide("u", deleted), "other"))
+	require.NotNil(t, newObservation(a, deleted, podproof.Decide("u", deleted), "k"))
 }
 
 // TestPodOnUnreachableNode is about a pod that is being deleted, but whose Kubernetes node is silent.

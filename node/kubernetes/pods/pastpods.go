@@ -72,9 +72,9 @@ func (w *Watcher) forgetPastPodsLocked() {
 			unreferenced = append(unreferenced, uid)
 		}
 	}
-	if over := len(unreferenced) - maxUnreferenced/2; len(unreferenced) > maxUnreferenced {
+	if excess := len(unreferenced) - maxUnreferenced/2; len(unreferenced) > maxUnreferenced {
 		slices.SortFunc(unreferenced, func(a, b string) int { return cmp.Compare(w.pastPods[a].at.UnixNano(), w.pastPods[b].at.UnixNano()) })
-		for _, uid := range unreferenced[:over] {
+		for _, uid := range unreferenced[:excess] {
 			delete(w.pastPods, uid)
 		}
 	}

@@ -85,14 +85,14 @@ func TestRememberedPodsAreLimited(t *testing.T) {
 	holder := realisticPod(1)
 	waits := realisticPod(2)
 	s.allocate(holder, 2)
-	gone := func(pod *core.Pod) {
-		w.listWatches[0].event(watch.Event{Type: watch.Deleted, Object: pod})
+	deleted := func(pod *core.Pod) {
+		w.listWatches[0].onEvent(watch.Event{Type: watch.Deleted, Object: pod})
 	}
-	gone(holder)
-	gone(waits)
+	deleted(holder)
+	deleted(waits)
 	for i := range 3 * maxUnreferenced {
 		now = now.Add(time.Millisecond)
-		gone(realisticPod(100 + i))
+		deleted(realisticPod(100 + i))
 		require.LessOrEqual(t, len(w.pastPods), 2*maxUnreferenced+2)
 	}
 	require.NotNil(t, w.pastPods[string(holder.UID)], "who holds keys is remembered")

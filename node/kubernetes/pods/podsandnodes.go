@@ -39,7 +39,7 @@ func (w *Watcher) podListWatch(namespace string) *listWatch {
 func (w *Watcher) putPodLocked(s *podproof.PodStatus) {
 	s.Namespace = unique.Make(s.Namespace).Value()
 	s.Node = unique.Make(s.Node).Value()
-	name := nameOf(s)
+	name := podNameOf(s)
 	before := w.pods[name]
 	if before != nil && *before == *s {
 		return
@@ -64,7 +64,7 @@ func (w *Watcher) removePodLocked(meta *metav1.ObjectMeta) {
 func (w *Watcher) replacePodsLocked(namespace string, all []*podproof.PodStatus) {
 	is := make(map[podName]string, len(all))
 	for _, s := range all {
-		is[nameOf(s)] = s.UID
+		is[podNameOf(s)] = s.UID
 	}
 	for name, s := range w.pods {
 		if (namespace == "" || name.namespace == namespace) && is[name] != s.UID {

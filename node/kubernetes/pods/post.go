@@ -56,15 +56,15 @@ const eventPeriod = 20 * time.Minute
 // period returns the number of the current eventPeriod. All nodes compute it in the same way from their clocks.
 func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
 
-// repeats reports whether it is time to post a Kubernetes Event again, which happens once per eventPeriod. The argument is
+// isRepeatDue reports whether it is time to post a Kubernetes Event again, which happens once per eventPeriod. The argument is
 // what w.period returned when the Event was last posted. Repetitions are postponed while the queue is at least half full, so
 // that new Events are not dropped.
-func (w *Watcher) repeats(period int64) bool {
+func (w *Watcher) isRepeatDue(period int64) bool {
 	return period != w.period() && len(w.poster.queue) < maxPosts/2
 }
 
-// poster posts Events on a best-effort basis: it drops those that fail, and never blocks callers.
-type poster struct {
+// eventPoster posts Events on a best-effort basis: it drops those that fail, and never blocks callers.
+type eventPoster struct {
 	w       *Watcher
 	queue   chan *core.Event
 	limiter *rate.Limiter
@@ -73,8 +73,8 @@ type poster struct {
 	posted map[string]bool // posted has the names of the recently queued Events.
 }
 
-func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
-	return &poster{
+func newEventPoster(w *Watcher, maxQueued, perSec, burst int) *eventPoster {
+	return &eventPoster{
 		w: w, queue: make(chan *core.Event, maxQueued), limiter: rate.NewLimiter(rate.Limit(perSec), burst), posted: make(map[string]bool),
 	}
 }
@@ -121,7 +121,7 @@ func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, messag
 	}
 }
 
-func (p *poster) run(ctx context.Context) {
+func (p *eventPoster) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -135,7 +135,7 @@ func (p *poster) run(ctx context.Context) {
 	}
 }
 
-func (p *poster) post(ctx context.Context, e *core.Event) {
+func (p *eventPoster) post(ctx context.Context, e *core.Event) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	began := time.Now()

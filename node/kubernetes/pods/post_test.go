@@ -29,7 +29,7 @@ func TestEventsAreLimited(t *testing.T) {
 		var sent int
 		w, err := New(Config{
 			Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: newState(t, 1).View,
-			wrap: func(http.RoundTripper) http.RoundTripper {
+			wrapTransport: func(http.RoundTripper) http.RoundTripper {
 				return roundTrip(func(*http.Request) (*http.Response, error) {
 					sent++
 					return nil, http.ErrServerClosed
@@ -69,7 +69,7 @@ func TestRejectionsDelayNoOtherEvents(t *testing.T) {
 		var sent []string
 		w, err := New(Config{
 			Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: newState(t, 1).View,
-			wrap: func(http.RoundTripper) http.RoundTripper {
+			wrapTransport: func(http.RoundTripper) http.RoundTripper {
 				return roundTrip(func(r *http.Request) (*http.Response, error) {
 					sent = append(sent, r.URL.Path)
 					return nil, http.ErrServerClosed

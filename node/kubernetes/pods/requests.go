@@ -19,18 +19,18 @@ const maxWithdrawn = 64
 // withdraw cancels the key requests of pods that were deleted a while ago and not replaced. Otherwise such a request could
 // trigger a deposit, which would stake ETH for a pod that does not exist. No key moves to another pod, so no proof of
 // termination is required.
-func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
+func (l *controlLoop) withdraw(ctx context.Context, view *fsm.View) error {
 	taken := 0
 	for request := range view.Requests() {
 		if taken == maxWithdrawn {
 			return nil
 		}
 		pod := request.GetPod()
-		if !r.w.abandoned(pod) {
+		if !l.w.isAbandoned(pod) {
 			continue
 		}
 		taken++
-		_, err := r.session.Propose(ctx, &fsmpb.Command{
+		_, err := l.session.Propose(ctx, &fsmpb.Command{
 			Caller: fsmpb.ControllerCaller(auditName),
 			Body: fsmpb.BodyOf(&fsmpb.Release{
 				Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUid: pod.GetUid(), Code: podproof.CodeGone,
@@ -39,14 +39,14 @@ func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 		if err != nil && !errors.Is(err, fsm.Refused(fsm.NotFound)) && !errors.Is(err, fsm.Refused(fsm.StaleFence)) {
 			return fmt.Errorf("withdraw the key request of pod %s: %w", pod.FullName(), err)
 		}
-		r.w.log.Info("key request of deleted pod withdrawn",
+		l.w.log.Info("key request of deleted pod withdrawn",
 			"pod", pod.FullName(), "uid", pod.GetUid(), "keys", request.GetKeys())
 	}
 	return nil
 }
 
-// abandoned reports whether a pod was deleted a while ago and not replaced.
-func (w *Watcher) abandoned(pod *fsmpb.Pod) bool {
+// isAbandoned reports whether a pod was deleted a while ago and not replaced.
+func (w *Watcher) isAbandoned(pod *fsmpb.Pod) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	l := w.listWatchOf(pod.GetNamespace())

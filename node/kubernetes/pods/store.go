@@ -12,11 +12,11 @@ import (
 
 type podName struct{ namespace, name string }
 
-func nameOf(s *podproof.PodStatus) podName { return podName{s.Namespace, s.Name} }
+func podNameOf(s *podproof.PodStatus) podName { return podName{s.Namespace, s.Name} }
 
-// listed is a compact replacement for a Pod or Node object, which saves memory while a list is read. It holds only the
+// compactObject is a compact replacement for a Pod or Node object, which saves memory while a list is read. It holds only the
 // object's status and the metadata that the reflector needs.
-type listed[T any] struct {
+type compactObject[T any] struct {
 	metav1.ObjectMeta
 	status T
 }
@@ -30,8 +30,8 @@ type store[T any] struct {
 	replace   func([]*T)
 }
 
-func (s *store[T]) of(obj any) (*T, *metav1.ObjectMeta, error) {
-	if l, ok := obj.(*listed[T]); ok {
+func (s *store[T]) readObject(obj any) (*T, *metav1.ObjectMeta, error) {
+	if l, ok := obj.(*compactObject[T]); ok {
 		return &l.status, &l.ObjectMeta, nil
 	}
 	return s.read(obj)
@@ -40,17 +40,17 @@ func (s *store[T]) of(obj any) (*T, *metav1.ObjectMeta, error) {
 // Transformer implements cache.TransformingStore. It reduces each object to its status as soon as the object is read.
 func (s *store[T]) Transformer() cache.TransformFunc {
 	return func(obj any) (any, error) {
-		status, meta, err := s.of(obj)
+		status, meta, err := s.readObject(obj)
 		if err != nil {
 			return nil, err
 		}
-		return &listed[T]{status: *status, ObjectMeta: metav1.ObjectMeta{Namespace: meta.Namespace, Name: meta.Name, UID: meta.UID}}, nil
+		return &compactObject[T]{status: *status, ObjectMeta: metav1.ObjectMeta{Namespace: meta.Namespace, Name: meta.Name, UID: meta.UID}}, nil
 	}
 }
 
 // Add implements cache.ReflectorStore.
 func (s *store[T]) Add(obj any) error {
-	status, _, err := s.of(obj)
+	status, _, err := s.readObject(obj)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *store[T]) Update(obj any) error { return s.Add(obj) }
 
 // Delete implements cache.ReflectorStore.
 func (s *store[T]) Delete(obj any) error {
-	_, meta, err := s.of(obj)
+	_, meta, err := s.readObject(obj)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *store[T]) Delete(obj any) error {
 func (s *store[T]) Replace(list []any, _ string) error {
 	all := make([]*T, 0, len(list))
 	for _, obj := range list {
-		status, _, err := s.of(obj)
+		status, _, err := s.readObject(obj)
 		if err != nil {
 			return err
 		}

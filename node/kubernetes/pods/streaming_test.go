@@ -22,7 +22,7 @@ func TestFallbackFromStreamingListsIsSilent(t *testing.T) {
 	log := &logtest.Log{}
 	w := newState(t, 1).watch(kubetest.Start(t).Admin, func(c *Config) {
 		c.Logger = slog.New(slog.NewTextHandler(log, nil))
-		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+		c.wrapTransport = func(next http.RoundTripper) http.RoundTripper {
 			return roundTrip(func(r *http.Request) (*http.Response, error) {
 				r = r.Clone(r.Context())
 				query := r.URL.Query()

@@ -54,10 +54,10 @@ func (e unwatchedPods) String() string {
 }
 
 // logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the same as last time.
-func (r *run) logUnwatchedPods(view *fsm.View) {
-	is := r.w.unwatchedPods(view).String()
-	if is != r.unwatchedPods && is != "" {
-		r.w.log.Warn("pods hold keys in unwatched namespaces", "code", CodeNotFollowed, "reason", is)
+func (l *controlLoop) logUnwatchedPods(view *fsm.View) {
+	is := l.w.unwatchedPods(view).String()
+	if is != l.unwatchedPods && is != "" {
+		l.w.log.Warn("pods hold keys in unwatched namespaces", "code", CodeNotFollowed, "reason", is)
 	}
-	r.unwatchedPods = is
+	l.unwatchedPods = is
 }

@@ -18,22 +18,22 @@ type Watcher struct {
 	log     *slog.Logger
 	client  *client
 	metrics *metrics
-	poster  *poster
+	poster  *eventPoster
 	// refusals posts Kubernetes Events on pods that are not allowed to request keys (EventNotAllowed).
-	refusals    *poster
+	refusals    *eventPoster
 	listWatches []*listWatch // The last entry watches the Kubernetes nodes, and all others watch pods.
 
-	mu             sync.RWMutex
-	identity       string // identity names the Kubernetes cluster that the following fields describe.
-	pods           map[podName]*podproof.PodStatus
-	nodeStatuses   map[string]podproof.NodeStatus
-	pastPods       map[string]*pastPod     // pastPods has the last known status of deleted pods, by UID.
-	pastPodsLimit  int                     // pastPodsLimit is the size of pastPods above which it is cleaned up.
-	absent         map[string]absence      // absent has the pods whose deletion a direct read confirmed, by UID.
-	confirmedOff   map[string]confirmation // confirmedOff has the Kubernetes nodes confirmed as out of service, by name.
-	lists          int                     // lists counts how often pods were listed.
-	confirmProblem reason                  // confirmProblem says why direct reads of pods or Kubernetes nodes fail.
-	changed        chan struct{}
+	mu                    sync.RWMutex
+	identity              string // identity names the Kubernetes cluster that the following fields describe.
+	pods                  map[podName]*podproof.PodStatus
+	nodeStatuses          map[string]podproof.NodeStatus
+	pastPods              map[string]*pastPod     // pastPods has the last known status of deleted pods, by UID.
+	pastPodsLimit         int                     // pastPodsLimit is the size of pastPods above which it is cleaned up.
+	absent                map[string]absence      // absent has the pods whose deletion a direct read confirmed, by UID.
+	confirmedOutOfService map[string]confirmation // confirmedOutOfService has the Kubernetes nodes confirmed as out of service, by name.
+	lists                 int                     // lists counts how often pods were listed.
+	confirmProblem        reason                  // confirmProblem says why direct reads of pods or Kubernetes nodes fail.
+	changed               chan struct{}
 }
 
 // New returns a watcher that has not connected yet. It fails if the configuration is invalid ([ErrConfig]) or if the metrics
@@ -45,10 +45,10 @@ func New(cfg Config) (*Watcher, error) {
 	}
 	w := &Watcher{
 		cfg: cfg, log: cfg.Logger, pods: make(map[podName]*podproof.PodStatus), nodeStatuses: make(map[string]podproof.NodeStatus),
-		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOff: make(map[string]confirmation),
+		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOutOfService: make(map[string]confirmation),
 		pastPodsLimit: maxUnreferenced, changed: make(chan struct{}, 1),
 	}
-	w.client, err = newClient(cfg.Kubernetes, cfg.wrap)
+	w.client, err = newClient(cfg.Kubernetes, cfg.wrapTransport)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +59,8 @@ func New(cfg Config) (*Watcher, error) {
 		w.listWatches = append(w.listWatches, w.podListWatch(""))
 	}
 	w.listWatches = append(w.listWatches, w.nodeListWatch())
-	w.poster = newPoster(w, maxPosts, postsPerSec, postsBurst)
-	w.refusals = newPoster(w, maxRefusals, refusalsPerSec, refusalsBurst)
+	w.poster = newEventPoster(w, maxPosts, postsPerSec, postsBurst)
+	w.refusals = newEventPoster(w, maxRefusals, refusalsPerSec, refusalsBurst)
 	w.metrics, err = newMetrics(cfg.Metrics, w)
 	return w, err
 }
@@ -106,7 +106,7 @@ func (w *Watcher) setIdentity(is string) {
 	clear(w.nodeStatuses)
 	clear(w.pastPods)
 	clear(w.absent)
-	clear(w.confirmedOff)
+	clear(w.confirmedOutOfService)
 	for _, l := range w.listWatches {
 		l.synced = false
 		if was != "" && l.restart != nil {

@@ -177,9 +177,9 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	if err != nil {
 		return Pod{}, err
 	}
-	r, mine := c.join(key)
-	if mine {
-		go c.ask(ctx, r, token, expires)
+	r, isNew := c.resultFor(key)
+	if isNew {
+		go c.runReview(ctx, r, token, expires)
 	}
 	select {
 	case <-r.done:
@@ -200,9 +200,9 @@ func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
 	return c.Review(ctx, token)
 }
 
-// join returns the cached or pending result for a token. If there is none, it creates a pending result and returns true with
+// resultFor returns the cached or pending result for a token. If there is none, it creates a pending result and returns true with
 // it. The caller must then review the token.
-func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
+func (c *Cache) resultFor(key [sha256.Size]byte) (r *result, isNew bool) {
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -233,8 +233,8 @@ func (c *Cache) evict(now time.Time) {
 	}
 }
 
-// ask reviews a token and completes r. Other callers may wait for the result, so the review continues when ctx ends.
-func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.Time) {
+// runReview reviews a token and completes r. Other callers may wait for the result, so the review continues when ctx ends.
+func (c *Cache) runReview(ctx context.Context, r *result, token string, expires time.Time) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reviewTimeout)
 	defer cancel()
 	pod, err := c.review(ctx, token)

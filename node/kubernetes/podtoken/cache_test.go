@@ -219,15 +219,15 @@ func TestReviewsAndMemoryAreLimited(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		r := always(Pod{}, fmt.Errorf("%w: forged", ErrRefused))
 		cache := NewCache(r, "keysteward")
-		turnedAway := 0
+		rejected := 0
 		for i := range maxCached + 5000 {
 			_, err := cache.Review(t.Context(), goodToken(i, time.Hour))
 			if errors.Is(err, ErrUnavailable) {
-				turnedAway++
+				rejected++
 			}
 		}
 		require.EqualValues(t, reviewBurst, r.n.Load())
-		require.Equal(t, maxCached+5000-reviewBurst, turnedAway)
+		require.Equal(t, maxCached+5000-reviewBurst, rejected)
 		require.LessOrEqual(t, cache.size(), maxCached)
 		<-time.After(KeepRefused)
 		_, err := cache.Review(t.Context(), goodToken(-1, time.Hour))

@@ -60,8 +60,8 @@ func (c *Cache) noteReview(err error) {
 func (c *Cache) Probe(ctx context.Context) {
 	for pause := probeAfter; sleep.For(ctx, pause) == nil; pause = probeAgainAfter {
 		if c.probeIsDue() {
-			brief, cancel := context.WithTimeout(ctx, reviewTimeout)
-			_, _ = c.review(brief, "")
+			probeCtx, cancel := context.WithTimeout(ctx, reviewTimeout)
+			_, _ = c.review(probeCtx, "")
 			cancel()
 		}
 	}

@@ -26,7 +26,7 @@ var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, j
 // KeySource returns the public keys with which Kubernetes signs tokens, as a JWK Set (RFC 7517).
 type KeySource func(ctx context.Context) ([]byte, error)
 
-// FollowKeys keeps the public keys for [Cache.Presume] up to date, until the context ends. After a failure, the previous keys
+// FollowKeys polls Kubernetes to keep the public keys for [Cache.Presume] up to date, until the context ends. After a failure, the previous keys
 // stay in use.
 func (c *Cache) FollowKeys(ctx context.Context, source KeySource, log *slog.Logger) {
 	logged := false

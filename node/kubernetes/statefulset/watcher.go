@@ -52,7 +52,7 @@ func New(cfg Config) (*Watcher, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	w := &Watcher{cfg: cfg}
-	short, err := kubeclient.NewApps(cfg.Kubernetes, nil)
+	timedClient, err := kubeclient.NewApps(cfg.Kubernetes, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
@@ -62,7 +62,7 @@ func New(cfg Config) (*Watcher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
-	w.sets = short.StatefulSets(cfg.Namespace)
+	w.sets = timedClient.StatefulSets(cfg.Namespace)
 	w.setWatches = long.StatefulSets(cfg.Namespace)
 	w.informer = cache.NewSharedInformer(w.lister(), &apps.StatefulSet{}, 0)
 	return w, nil
@@ -72,16 +72,16 @@ func New(cfg Config) (*Watcher, error) {
 func (w *Watcher) String() string { return "StatefulSet " + w.cfg.Namespace + "/" + w.cfg.Name }
 
 func (w *Watcher) lister() *cache.ListWatch {
-	only := fields.OneTermEqualSelector(metav1.ObjectNameField, w.cfg.Name).String()
+	byName := fields.OneTermEqualSelector(metav1.ObjectNameField, w.cfg.Name).String()
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			o.FieldSelector = only
+			o.FieldSelector = byName
 			list, err := w.sets.List(ctx, o)
 			w.logProblem(ctx, err)
 			return list, err
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			o.FieldSelector = only
+			o.FieldSelector = byName
 			seen, err := w.setWatches.Watch(ctx, o)
 			if !apierror.NoStreamingList(o, err) {
 				w.logProblem(ctx, err)
@@ -98,7 +98,7 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	}
 	text := ""
 	if err != nil {
-		text = reason(err)
+		text = stableErrorText(err)
 	}
 	w.mu.Lock()
 	changed := text != w.lastProblem
@@ -112,8 +112,8 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	}
 }
 
-// reason describes an error in a text that stays the same when the failure repeats.
-func reason(err error) string {
+// stableErrorText describes an error in a text that stays the same when the failure repeats.
+func stableErrorText(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)
 	}
@@ -142,7 +142,7 @@ func (w *Watcher) Wanted(context.Context) (int, error) {
 func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
 	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // Without a resource version, the read is consistent.
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, reason(err))
+		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, stableErrorText(err))
 	}
 	if firstOrdinal(set) != firstOrdinal(w.cached()) {
 		return 0, fmt.Errorf("%s: %w: spec.ordinals.start has just changed", w, ErrUnknown)
