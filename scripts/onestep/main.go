@@ -10,15 +10,13 @@ package main
 import (
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/token"
 	"go/types"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/keysteward/keysteward/scripts/internal/gofiles"
 )
 
 const (
@@ -56,33 +54,11 @@ func run(paths []string, out io.Writer) int {
 // checkTree returns the findings of all Go files at or below root, each as "file:line:column: advice".
 func checkTree(root string) ([]string, error) {
 	var findings []string
-	//nolint:gosec // The developer names the folder.
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() && path != root && isForeign(entry.Name()) {
-			return filepath.SkipDir
-		}
-		if entry.IsDir() || filepath.Ext(path) != ".go" {
-			return nil
-		}
-		positions := token.NewFileSet()
-		file, err := parser.ParseFile(positions, path, nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		if !ast.IsGenerated(file) {
-			findings = append(findings, checkFile(positions, file)...)
-		}
+	err := gofiles.Walk(root, func(file gofiles.File) error {
+		findings = append(findings, checkFile(file.Positions, file.Syntax)...)
 		return nil
 	})
 	return findings, err
-}
-
-// isForeign reports whether a folder of this name holds caches, data or dependencies instead of the project's source.
-func isForeign(folder string) bool {
-	return strings.HasPrefix(folder, ".") || folder == "node_modules"
 }
 
 func checkFile(positions *token.FileSet, file *ast.File) []string {
