@@ -23,8 +23,9 @@ linters:
   ]
 
   settings:
-    # Imports point one way: main -> cluster -> client, api -> node -> fsm. A rule for folder/**.go holds for all packages
-    # below the folder, folder/*.go for one; a package obeys every rule that names it. Tests obey them like all code.
+    # Imports point one way: main -> cluster -> client, api -> node -> fsm. A rule for folder/**.go
+    # holds for all packages below the folder, folder/*.go for one; a package obeys every rule that
+    # names it. Tests obey them like all code.
     depguard:
       rules:
         cluster:
@@ -274,7 +275,8 @@ linters:
       - linters: [forbidigo]
         text: use timetest
         path: ^(fsm|node/test/timetest)/
-      # Tests are long tables and play with made-up secrets, temporary files and programs of their own.
+      # Tests are long tables and play with made-up secrets, temporary files and programs of their
+      # own.
       - linters: [forbidigo]
         text: log with slog
         path: _test\.go$

@@ -7,13 +7,13 @@ SHELL       := /bin/bash
 # Printed by `keysteward version`. The number is in the file VERSION.
 VERSION := $(shell scripts/release/version)
 
-# BLS and the race detector need C. Go must not ask git for the version (-buildvcs=false): that fails if
-# another user owns the folder. Compiling without debug information (DWARF, gcc -g) is faster. With the same
-# flags, builds and the linter share one build cache.
+# BLS and the race detector need C. Go must not ask git for the version (-buildvcs=false): that
+# fails if another user owns the folder. Compiling without debug information (DWARF, gcc -g) is
+# faster. With the same flags, builds and the linter share one build cache.
 NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 1
-# Options of two C libraries that are slow to compile: Pebble's zstd, which is never called, and a smaller
-# table for verifying signatures in libsecp256k1.
+# Options of two C libraries that are slow to compile: Pebble's zstd, which is never called, and a
+# smaller table for verifying signatures in libsecp256k1.
 export CGO_CFLAGS  ?= -O2 -DZSTD_NO_INLINE -DDYNAMIC_BMI2=0 -DECMULT_WINDOW_SIZE=8
 export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -trimpath,$(GOFLAGS)) -buildvcs=false -trimpath)
 
@@ -49,8 +49,9 @@ test-fast: setup ## the tests of packages that start no process and write no fil
 test: setup ## go test ./...: needs no root, network or installed program; ARGS="-count=1 ./api/..." selects
 	@echo "testing (first run: a few minutes to compile the tests)"
 	@# `make lint` runs vet; here it would first check all dependencies.
-	@# Clusters mostly wait for elections, so one more package runs at a time than there are processors.
-	@# Compilers and tests have small heaps, and would spend much of their time collecting garbage.
+	@# Clusters mostly wait for elections, so one more package runs at a time than there are
+	@# processors. Compilers and tests have small heaps, and would spend much of their time
+	@# collecting garbage.
 	@GOGC=400 GOMEMLIMIT=2GiB go test -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)) $(or $(ARGS),./...)
 
 .PHONY: test-more

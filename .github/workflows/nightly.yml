@@ -39,7 +39,8 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false # The jobs compile different things, so each has its own cache.
-      # The build cache also has the inputs that fuzzing has found, so each night continues the last.
+      # The build cache also has the inputs that fuzzing has found, so each night continues the
+      # last.
       - uses: actions/cache@v5
         with:
           path: |

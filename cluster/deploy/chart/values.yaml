@@ -9,51 +9,59 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Name of all objects. Default: the release's name, followed by "-keysteward" unless it contains that.
+# Name of all objects. Default: the release's name, followed by "-keysteward" unless it contains
+# that.
 nameOverride: ""
 fullnameOverride: ""
-# Additional annotations and labels of all pods. Reserved: keysteward.io/, and for labels app.kubernetes.io/.
+# Additional annotations and labels of all pods. Reserved: keysteward.io/, and for labels
+# app.kubernetes.io/.
 podAnnotations: {}
 podLabels: {}
-# Security context of all pods. On OpenShift, set the three IDs to auto, so that the platform chooses them.
+# Security context of all pods. On OpenShift, set the three IDs to auto, so that the platform
+# chooses them.
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
-# Additional annotations and labels of the members' service account, such as the cloud role that may write backups.
+# Additional annotations and labels of the members' service account, such as the cloud role that may
+# write backups.
 serviceAccount: {annotations: {}, labels: {}}
 
-# Number of members: 1, 3, 5 or 7. Increase it at any time. Decrease it one step at a time (7, 5, 3) and never
-# below 3, so that the remaining members are a majority: helm upgrade rejects other changes, kubectl does not.
-# After kubectl scale, set the same number here: helm 3 reverts it, helm 4 reports a conflict.
+# Number of members: 1, 3, 5 or 7. Increase it at any time. Decrease it one step at a time (7, 5, 3)
+# and never below 3, so that the remaining members are a majority: helm upgrade rejects other
+# changes, kubectl does not. After kubectl scale, set the same number here: helm 3 reverts it, helm
+# 4 reports a conflict.
 replicas: 3
-# Number of founding members, ordinals 0 to founders-1. Never change it after installation: it says which pods
-# may bootstrap a cluster, not how many run. helm upgrade rejects a change.
+# Number of founding members, ordinals 0 to founders-1. Never change it after installation: it says
+# which pods may bootstrap a cluster, not how many run. helm upgrade rejects a change.
 founders: 3
-# Domain of Services in this Kubernetes cluster. helm upgrade accepts a change only while no pod is ready.
+# Domain of Services in this Kubernetes cluster. helm upgrade accepts a change only while no pod is
+# ready.
 clusterDomain: cluster.local
 
 # Proof that a pod can no longer sign with its keys.
 witness:
-  # Source of the proof. kubernetes: the status of the pod's containers; operator: a person's confirmation.
+  # Source of the proof. kubernetes: the status of the pod's containers; operator: a person's
+  # confirmation.
   kind: kubernetes
-  # Time until an unrenewed lease expires (see keysteward hold): at least 3m, or less with network.name custom.
-  # "0": no leases.
+  # Time until an unrenewed lease expires (see keysteward hold): at least 3m, or less with
+  # network.name custom. "0": no leases.
   leaseDuration: "0"
 
-# Pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches all; the first match
-# applies. Each new key costs a deposit. :remote allows keys with the remote signer only. :pool allows only this pool, and
-# can be repeated: once you have named pools, give every rule one.
-# With [], as in a cluster that is only for kubeconfigs, the members may read no pods or nodes. The witness is then the
-# operator, and there is no Service for the leader.
+# Pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches
+# all; the first match applies. Each new key costs a deposit. :remote allows keys with the remote
+# signer only. :pool allows only this pool, and can be repeated: once you have named pools, give
+# every rule one. With [], as in a cluster that is only for kubeconfigs, the members may read no
+# pods or nodes. The witness is then the operator, and there is no Service for the leader.
 pods:
   - validators/validator=4
-# Namespaces whose pods may request keys and are watched; the service account can read pods only there. They must
-# exist. Default: all namespaces.
+# Namespaces whose pods may request keys and are watched; the service account can read pods only
+# there. They must exist. Default: all namespaces.
 allowedNamespaces: []
 # Remote signer for validator clients (Web3Signer's API), on port 9000. Needs network.name.
 signer:
   enabled: false
   # Also sign exits and deposits for the tools of staking protocols (docs/validators/pools.md).
   operations: false
-  # Number of the beacon nodes in beaconApi that must see an attestation's source and target (docs/validators/confirmation.md). 0: no check.
+  # Number of the beacon nodes in beaconApi that must see an attestation's source and target
+  # (docs/validators/confirmation.md). 0: no check.
   confirmAttestations: 0
   # What happens to an attestation that too few of them confirm: warn, enforce or strict.
   confirmMode: enforce
@@ -61,14 +69,16 @@ signer:
 podTokenAudience: keysteward
 # Maximum keys per pod, unless `pods` sets another one.
 maxKeysPerPod: 1000
-# Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0: no limit.
+# Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0:
+# no limit.
 maxExitsPerDay: 0
-# Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). 0: no limit.
+# Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). 0: no
+# limit.
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
-# Followers forward API requests to the leader instead of redirecting them. publicNames, httpRoute, backendTLSPolicy
-# and ingress imply it.
+# Followers forward API requests to the leader instead of redirecting them. publicNames, httpRoute,
+# backendTLSPolicy and ingress imply it.
 forwardToLeader: false
 # Serve /assignments without authentication.
 assignmentsPublic: false
@@ -87,8 +97,9 @@ oidc:
   # Domains whose addresses count as verified if the provider does not say so, as with Entra ID.
   emailDomains: []
   # Roles; the first match applies. Each entry has subject, email or group, a role, and optionally
-  # namespaces and projects: {group: staking, role: operator}. The role user gets only its own kubeconfigs.
-  # With combine: true, later matching entries of the same role add their namespaces or projects.
+  # namespaces and projects: {group: staking, role: operator}. The role user gets only its own
+  # kubeconfigs. With combine: true, later matching entries of the same role add their namespaces or
+  # projects.
   users: []
   # Whom people without access should ask, such as platform@example.org.
   contact: ""
@@ -105,8 +116,9 @@ oidc:
 network:
   # mainnet, hoodi, sepolia or custom. Required for deposits and beaconApi.
   name: ""
-  # Only for the network custom. With beaconApi, none is needed: the servers read the network from a beacon node, and do not
-  # start if a value that you set differs. Without beaconApi, the first three are required.
+  # Only for the network custom. With beaconApi, none is needed: the servers read the network from a
+  # beacon node, and do not start if a value that you set differs. Without beaconApi, the first
+  # three are required.
   custom:
     chainId: 0
     depositContract: ""
@@ -116,22 +128,26 @@ network:
     # Beacon chain genesis in Unix seconds and its validators root, for slashing protection.
     genesisTime: 0
     genesisValidatorsRoot: ""
-# URL of a beacon node, or a list of URLs for failover and signer.confirmAttestations. With it, duties are read from the chain,
-# and exited validators are retired.
+# URL of a beacon node, or a list of URLs for failover and signer.confirmAttestations. With it,
+# duties are read from the chain, and exited validators are retired.
 beaconApi: ""
-# Secret with the credentials of hosted beacon nodes (docs/validators/outside-services.md). beaconApi lists the same nodes without them.
+# Secret with the credentials of hosted beacon nodes (docs/validators/outside-services.md).
+# beaconApi lists the same nodes without them.
 beaconApiSecret:
   name: ""
-  # Key of the URLs with their credentials, separated by commas. They replace beaconApi. A change needs a restart.
+  # Key of the URLs with their credentials, separated by commas. They replace beaconApi. A change
+  # needs a restart.
   urlsKey: ""
   # Key of HTTP headers, as lines of `Name: value`. A change needs no restart.
   headersKey: ""
 
 deposits:
-  # false: no new deposits, and no need for withdrawal credentials or a funding account. Requests beyond the free keys are
-  # rejected. With executionRpc the cluster still sees the stakes that others pay.
+  # false: no new deposits, and no need for withdrawal credentials or a funding account. Requests
+  # beyond the free keys are rejected. With executionRpc the cluster still sees the stakes that
+  # others pay.
   enabled: true
-  # JSON-RPC URLs of execution clients. Without one, no deposits are made and the values below have no effect.
+  # JSON-RPC URLs of execution clients. Without one, no deposits are made and the values below have
+  # no effect.
   executionRpc: []
   # Secret with their credentials, like beaconApiSecret.
   executionRpcSecret: {name: "", urlsKey: "", headersKey: ""}
@@ -141,7 +157,8 @@ deposits:
   compounding: false
   # Deposit per key in gwei.
   amountGwei: 32000000000
-  # Funding account: a Secret with its keystore and password, or an external signer (Web3Signer, clef) with the address.
+  # Funding account: a Secret with its keystore and password, or an external signer (Web3Signer,
+  # clef) with the address.
   funding:
     secret: ""
     keystoreKey: keystore
@@ -156,68 +173,77 @@ deposits:
   inFlight: 16
   # Maximum fee per gas in gwei.
   maxFeeGwei: 2000
-  # First block to search for deposits. 0: all. A wrong seedUnusedBeforeStartBlock causes double deposits: read
-  # docs/validators/deposits.md before you set it.
+  # First block to search for deposits. 0: all. A wrong seedUnusedBeforeStartBlock causes double
+  # deposits: read docs/validators/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
-  # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress. Empty: only top-ups of imported keys.
+  # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress. Empty: only
+  # top-ups of imported keys.
   allowedWithdrawalAddresses: []
   # Key indexes from which to search for existing deposits, besides 0 and round numbers.
   seedStartIndexes: []
   # Read all earlier deposits from the execution client, even with beaconApi.
   indexAll: false
 
-# Names of Secrets. Default: NAME-api-tls and so on, created by initJob or cert-manager. Secrets named here must
-# exist, unless cert-manager creates them: initJob fails if one is missing.
+# Names of Secrets. Default: NAME-api-tls and so on, created by initJob or cert-manager. Secrets
+# named here must exist, unless cert-manager creates them: initJob fails if one is missing.
 secrets:
-  # kubernetes.io/tls with ca.crt, for the API. Certificates of this CA authenticate callers; the subject contains
-  # the role.
+  # kubernetes.io/tls with ca.crt, for the API. Certificates of this CA authenticate callers; the
+  # subject contains the role.
   apiTls: ""
   # The same for connections between members. Its CA must not issue other certificates.
   raftTls: ""
-  # Key-encryption key: 64 hex digits in the field `kek`. Keep a copy: without it, all secrets are lost. Keep it
-  # apart from copies of the volumes: it decrypts them.
+  # Key-encryption key: 64 hex digits in the field `kek`. Keep a copy: without it, all secrets are
+  # lost. Keep it apart from copies of the volumes: it decrypts them.
   kek: ""
-  # Hashes of access tokens in the field `token-hashes.json`. Default: none; certificates give first access.
+  # Hashes of access tokens in the field `token-hashes.json`. Default: none; certificates give first
+  # access.
   tokenHashes: ""
 # Additional key-encryption keys, such as kms:unix:///var/run/kms/socket; see extraVolumes.
 extraSeal: []
 # Use only extraSeal and no Secret `secrets.kek`.
 withoutKek: false
 
-# Job that creates missing Secrets: CAs, certificates, the key-encryption key, and the certificate of a first admin
-# (NAME-admin). It changes an existing one only after a change of clusterDomain. Uninstalling keeps them.
+# Job that creates missing Secrets: CAs, certificates, the key-encryption key, and the certificate
+# of a first admin (NAME-admin). It changes an existing one only after a change of clusterDomain.
+# Uninstalling keeps them.
 initJob:
   enabled: true
-  # Name of the first admin. Empty: none. With secrets.apiTls, create this certificate with your own CA.
+  # Name of the first admin. Empty: none. With secrets.apiTls, create this certificate with your own
+  # CA.
   admin: admin
-  # Validity of the nodes' certificates and of the admin's. A renewal needs a lifetime of at least 10m.
+  # Validity of the nodes' certificates and of the admin's. A renewal needs a lifetime of at least
+  # 10m.
   lifetime: 8760h
   adminLifetime: 2160h
-  # Time after which the finished Job is deleted. 0: it stays. Default: it stays until the next upgrade, but gets 600 from
-  # `helm template`. Set 0 under Argo CD, which would create it again and again. Another value must be longer than Helm's
-  # --timeout, because Helm 4 fails if the Job vanishes while it waits.
+  # Time after which the finished Job is deleted. 0: it stays. Default: it stays until the next
+  # upgrade, but gets 600 from `helm template`. Set 0 under Argo CD, which would create it again and
+  # again. Another value must be longer than Helm's --timeout, because Helm 4 fails if the Job
+  # vanishes while it waits.
   # ttlSecondsAfterFinished: 0
   annotations: {}
-  # For the pods of this Job and of `renewal`. They are added to podLabels and podAnnotations, and override those.
-  # null removes a key.
+  # For the pods of this Job and of `renewal`. They are added to podLabels and podAnnotations, and
+  # override those. null removes a key.
   podLabels: {}
   podAnnotations: {}
-  # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory. If `resources` has these kinds, also a CPU limit
-  # of 200m, and 128Mi of ephemeral storage.
+  # Resources of those pods. Default: 50m of CPU and 64Mi to 256Mi of memory. If `resources` has
+  # these kinds, also a CPU limit of 200m, and 128Mi of ephemeral storage.
   resources: {}
-  # They do not get the members' priorityClassName, with which they could evict other pods at each run.
+  # They do not get the members' priorityClassName, with which they could evict other pods at each
+  # run.
   priorityClassName: ""
 
-# CronJob that renews the certificates of initJob in the last third of their lifetime, or when they lack a name.
-# It changes no other Secret. For backendTLSPolicy it also copies the API's CA, even with enabled: false.
+# CronJob that renews the certificates of initJob in the last third of their lifetime, or when they
+# lack a name. It changes no other Secret. For backendTLSPolicy it also copies the API's CA, even
+# with enabled: false.
 renewal:
   enabled: true
-  # Default: every hour, or every minute if a lifetime is shorter than a day. Every five minutes if it copies a CA
-  # from a Secret that it does not renew.
+  # Default: every hour, or every minute if a lifetime is shorter than a day. Every five minutes if
+  # it copies a CA from a Secret that it does not renew.
   schedule: ""
 
-# Let cert-manager create and renew the certificates; initJob then only creates the key-encryption key.
+# Let cert-manager create and renew the certificates; initJob then only creates the key-encryption
+# key.
 certManager:
   enabled: false
   duration: 2160h
@@ -227,29 +253,33 @@ persistence:
   # Default: the default class of the Kubernetes cluster.
   storageClass: ""
   size: 8Gi
-  # Volumes of pods beyond `replicas`. A removed member can join again only with an empty volume, so its old volume
-  # must be deleted: by you (Retain) or immediately by Kubernetes (Delete). WARNING: with Delete,
-  # `kubectl scale --replicas=0`, or 1 by mistake, destroys the cluster with all its data.
+  # Volumes of pods beyond `replicas`. A removed member can join again only with an empty volume, so
+  # its old volume must be deleted: by you (Retain) or immediately by Kubernetes (Delete). WARNING:
+  # with Delete, `kubectl scale --replicas=0`, or 1 by mistake, destroys the cluster with all its
+  # data.
   whenScaled: Retain
 
-# Give limits.memory in Mi or Gi: nine tenths of it are the limit of Go's heap. These values suit up to about 20,000 keys.
-# With 100,000 keys, set the request and the limit to 2Gi ("Memory" in docs/operate/operations.md).
+# Give limits.memory in Mi or Gi: nine tenths of it are the limit of Go's heap. These values suit up
+# to about 20,000 keys. With 100,000 keys, set the request and the limit to 2Gi ("Memory" in
+# docs/operate/operations.md).
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 1Gi}
 
-# Host names or IP addresses at which people reach the API, besides the host of oidc.redirectUrl. The API's certificate gets
-# them all. After an upgrade, the next run of `renewal` adds new ones to the certificate of initJob.
+# Host names or IP addresses at which people reach the API, besides the host of oidc.redirectUrl.
+# The API's certificate gets them all. After an upgrade, the next run of `renewal` adds new ones to
+# the certificate of initJob.
 publicNames: []
 # HTTPRoute of the Gateway API (1.4 or later): see "Gateway" in docs/start/kubernetes.md.
 httpRoute:
   enabled: false
-  # Gateways with an HTTPS listener that admits routes of this namespace: [{name: public, namespace: gateway, sectionName: https}].
+  # Gateways with an HTTPS listener that admits routes of this namespace: [{name: public, namespace:
+  # gateway, sectionName: https}].
   parentRefs: []
   # Default: the host of oidc.redirectUrl and the host names in publicNames.
   hostnames: []
-  # Limit for a whole request, which would also end event streams and restores. 0s: none. "": the Gateway's own, for one that
-  # rejects the field.
+  # Limit for a whole request, which would also end event streams and restores. 0s: none. "": the
+  # Gateway's own, for one that rejects the field.
   timeout: 0s
   labels: {}
   annotations: {}
@@ -257,20 +287,23 @@ httpRoute:
 backendTLSPolicy:
   # auto: with httpRoute. true: also for a route of your own.
   enabled: auto
-  # Name that the members' certificate must have. Default: NAME.NAMESPACE.svc. This and caConfigMap also apply to ingress.traefik.
+  # Name that the members' certificate must have. Default: NAME.NAMESPACE.svc. This and caConfigMap
+  # also apply to ingress.traefik.
   hostname: ""
-  # Your own ConfigMap with the CA of that certificate as ca.crt. Default: NAME-api-ca, into which the Job and the CronJob
-  # copy ca.crt of the API's Secret, whoever issues it.
+  # Your own ConfigMap with the CA of that certificate as ca.crt. Default: NAME-api-ca, into which
+  # the Job and the CronJob copy ca.crt of the API's Secret, whoever issues it.
   caConfigMap: ""
-# Ingress for the host of oidc.redirectUrl and the host names in publicNames: see "Ingress and proxies" in docs/start/kubernetes.md.
+# Ingress for the host of oidc.redirectUrl and the host names in publicNames: see "Ingress and
+# proxies" in docs/start/kubernetes.md.
 ingress:
   enabled: false
   # Default: the default class of the Kubernetes cluster.
   className: ""
   # Secret with the certificate that people's browsers get. Default: the controller's own.
   tlsSecret: ""
-  # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm sees that kind, className
-  # contains "traefik", and service.annotations set no scheme or transport.
+  # Make Traefik (3.4 or later) use HTTPS with the members, with a ServersTransport. auto: if Helm
+  # sees that kind, className contains "traefik", and service.annotations set no scheme or
+  # transport.
   traefik: auto
   # They are added to the chart's annotations for ingress-nginx, and override those.
   annotations: {}
@@ -285,9 +318,9 @@ leaderService:
   type: ClusterIP
   annotations: {}
 
-# Run members on different Kubernetes nodes: preferred, required or none. With preferred, members share a node if
-# there are too few, and its loss can stop the cluster. With required, such pods stay Pending: have at least one
-# more Kubernetes node than replicas, so that one can be drained.
+# Run members on different Kubernetes nodes: preferred, required or none. With preferred, members
+# share a node if there are too few, and its loss can stop the cluster. With required, such pods
+# stay Pending: have at least one more Kubernetes node than replicas, so that one can be drained.
 podAntiAffinity: preferred
 # Kubernetes node label over which pods are spread if possible. Empty: none.
 topologyKey: topology.kubernetes.io/zone
@@ -305,22 +338,23 @@ networkPolicy:
   enabled: true
   # Allowed API clients: a list of NetworkPolicyPeer. Default: all.
   apiFrom: []
-  # Allowed destinations in addition to other members and DNS: a list of NetworkPolicyEgressRule. Default: all.
-  # They also apply to the Jobs, and must include the Kubernetes API.
+  # Allowed destinations in addition to other members and DNS: a list of NetworkPolicyEgressRule.
+  # Default: all. They also apply to the Jobs, and must include the Kubernetes API.
   egress: []
-  # Ports through which a service mesh tunnels: 15008 for Istio's ambient mode, 4143 for Linkerd. They are open to the members
-  # and to apiFrom.
+  # Ports through which a service mesh tunnels: 15008 for Istio's ambient mode, 4143 for Linkerd.
+  # They are open to the members and to apiFrom.
   meshPorts: []
 
 logicalClouds:
-  # Create a service account for logical clouds in this Kubernetes cluster; you register it yourself. It has the power
-  # of a cluster administrator.
+  # Create a service account for logical clouds in this Kubernetes cluster; you register it
+  # yourself. It has the power of a cluster administrator.
   enabled: false
   # Turn logical clouds off altogether, in a cluster that is only for validators.
   disabled: false
 
 metrics:
-  # ServiceMonitor (monitoring.coreos.com/v1). tokenSecret must contain an access token with the role viewer.
+  # ServiceMonitor (monitoring.coreos.com/v1). tokenSecret must contain an access token with the
+  # role viewer.
   serviceMonitor:
     enabled: false
     interval: 30s
@@ -342,8 +376,8 @@ metrics:
     # Maximum wait of a pod for keys. Set it longer than deposits take on your network.
     podsWaitSeconds: 3600
     leaderChangesPerHour: 5
-  # ConfigMap with a Grafana dashboard (dashboards/keysteward.json) and the label that the sidecar of Grafana's chart
-  # looks for. For a folder: annotations: {grafana_folder: Keysteward}.
+  # ConfigMap with a Grafana dashboard (dashboards/keysteward.json) and the label that the sidecar
+  # of Grafana's chart looks for. For a folder: annotations: {grafana_folder: Keysteward}.
   dashboard:
     enabled: false
     labels: {grafana_dashboard: "1"}
@@ -354,11 +388,12 @@ log:
   level: info
   # Log level of requests and their commands: debug or info.
   requests: debug
-# OTLP/HTTP receiver of traces, such as http://otel-collector.observability:4318. Default: no traces. Set other
-# OpenTelemetry variables (such as OTEL_TRACES_SAMPLER) in extraEnv.
+# OTLP/HTTP receiver of traces, such as http://otel-collector.observability:4318. Default: no
+# traces. Set other OpenTelemetry variables (such as OTEL_TRACES_SAMPLER) in extraEnv.
 tracing:
   endpoint: ""
-# Where audit records are appended: /dev/stdout for the log collector, or a file in a volume. Nothing rotates such a file.
+# Where audit records are appended: /dev/stdout for the log collector, or a file in a volume.
+# Nothing rotates such a file.
 auditFile: ""
 
 # Scheduled backups. Default: none.
@@ -374,8 +409,8 @@ backups:
     endpoint: ""
     region: ""
     pathStyle: false
-    # Secret with an AWS credentials file in the field credentialsKey, and optionally the server's CAs in the field
-    # caKey. Default: the credentials of the pods' service account.
+    # Secret with an AWS credentials file in the field credentialsKey, and optionally the server's
+    # CAs in the field caKey. Default: the credentials of the pods' service account.
     secret: ""
     credentialsKey: credentials
     caKey: ""
@@ -385,8 +420,10 @@ extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
-# Containers beside each member, such as a KMS plugin. Give an init container `restartPolicy: Always` to start it before the member.
+# Containers beside each member, such as a KMS plugin. Give an init container `restartPolicy:
+# Always` to start it before the member.
 extraContainers: []
 extraInitContainers: []
-# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for two literal braces.
+# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for
+# two literal braces.
 extraObjects: []

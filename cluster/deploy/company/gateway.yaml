@@ -1,5 +1,6 @@
 # A Gateway for docs/start/kubeconfigs.md. Change the lines that are marked EDIT.
-# It has a namespace of its own, because some controllers start pods there, and none may run beside Keysteward's Secrets.
+# It has a namespace of its own, because some controllers start pods there, and none may run beside
+# Keysteward's Secrets.
 apiVersion: v1
 kind: Namespace
 metadata: {name: keysteward-gateway}

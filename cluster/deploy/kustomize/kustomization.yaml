@@ -1,7 +1,8 @@
-# A cluster of three nodes with the chart's default values: kubectl apply -k cluster/deploy/kustomize
-# To configure it, patch the ConfigMap keysteward-config in an overlay: each flag of `keysteward server` is
-# KEYSTEWARD_FLAG. Then restart:
-# kubectl -n keysteward rollout restart statefulset/keysteward
+# A cluster of three nodes with the chart's default values:
+#   kubectl apply -k cluster/deploy/kustomize
+# To configure it, patch the ConfigMap keysteward-config in an overlay: each flag of
+# `keysteward server` is KEYSTEWARD_FLAG. Then restart:
+#   kubectl -n keysteward rollout restart statefulset/keysteward
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: keysteward

@@ -1,5 +1,6 @@
-# Prometheus 2.42 or later for a cluster outside Kubernetes. Use this file, or add its entries to yours.
-# Paths are relative to this file. To be notified, also name your Alertmanager under "alerting".
+# Prometheus 2.42 or later for a cluster outside Kubernetes. Use this file, or add its entries to
+# yours. Paths are relative to this file. To be notified, also name your Alertmanager under
+# "alerting".
 global:
   evaluation_interval: 30s
 
@@ -11,7 +12,8 @@ scrape_configs:
     scrape_interval: 30s
     scheme: https
     # keysteward tls client prometheus --role viewer --out certificates
-    # Unlike a token, a certificate also works after a restore, and at a node that starts without a leader.
+    # Unlike a token, a certificate also works after a restore, and at a node that starts without a
+    # leader.
     tls_config:
       ca_file: keysteward-ca.crt # a copy of certificates/ca/api.crt
       cert_file: prometheus.crt

@@ -1,4 +1,5 @@
-# Values of cluster/deploy/chart for docs/start/run-validators.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/chart for docs/start/run-validators.md.
+# Change the lines that are marked EDIT.
 image: {repository: keysteward, tag: dev} # EDIT: where your Kubernetes nodes find the image
 network: {name: hoodi} # EDIT: mainnet, hoodi or sepolia
 beaconApi: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node
@@ -12,6 +13,7 @@ signer: {enabled: true}
 pods: ["validators/validator=1000:remote:pool=main"]
 # A stolen credential can exit at most this many validators of a pool in a day.
 maxExitsPerDay: 10
-# Each member needs a Kubernetes node of its own. With a fourth node, a member can move when one is drained.
+# Each member needs a Kubernetes node of its own. With a fourth node, a member can move when one is
+# drained.
 podAntiAffinity: required
 logicalClouds: {disabled: true}

@@ -1,8 +1,10 @@
-# Values of cluster/deploy/validators/chart for docs/start/run-validators.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/validators/chart for docs/start/run-validators.md.
+# Change the lines that are marked EDIT.
 pool: main
 replicas: 3
 client: prysm # For other clients, see docs/validators/shared-pools.md.
-# The chart's default images are older than the Gloas fork, and miss every duty from then on: see docs/validators/forks.md.
+# The chart's default images are older than the Gloas fork, and miss every duty from then on: see
+# docs/validators/forks.md.
 image: "offchainlabs/prysm-validator:v…" # EDIT: a release whose notes name the date of that fork on your network
 network: hoodi # EDIT: as in keysteward.yaml
 beaconNode: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node

@@ -1,4 +1,5 @@
-# Values of cluster/deploy/chart for docs/start/test-network.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/chart for docs/start/test-network.md.
+# Change the lines that are marked EDIT.
 image: {repository: keysteward, tag: dev} # EDIT: where your Kubernetes nodes find the image
 network: {name: custom}
 beaconApi: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node, from which the servers read the network

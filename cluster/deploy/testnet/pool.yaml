@@ -7,5 +7,6 @@ spec:
   payer: cluster
   withdrawalAddress: "0x…" # EDIT: as in keysteward.yaml
   feeRecipient: "0x…" # EDIT: receives the fees of blocks
-  # The cluster pays until the pool has this many keys. Keep 0 until the genesis validators are in the pool.
+  # The cluster pays until the pool has this many keys. Keep 0 until the genesis validators are in
+  # the pool.
   shared: {copies: 2, keys: 0}

@@ -1,4 +1,5 @@
-# Values of cluster/deploy/validators/chart for docs/start/test-network.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/validators/chart for docs/start/test-network.md.
+# Change the lines that are marked EDIT.
 pool: main
 replicas: 3
 client: prysm # For other clients, see docs/validators/shared-pools.md.

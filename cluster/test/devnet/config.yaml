@@ -1,4 +1,5 @@
-# Prysm's --chain-config-file. Waits are as short as the protocol allows, and queues as wide as a test needs.
+# Prysm's --chain-config-file. Waits are as short as the protocol allows, and queues as wide as a
+# test needs.
 PRESET_BASE: ${PRESET}
 CONFIG_NAME: keysteward-devnet
 SECONDS_PER_SLOT: ${SECONDS}

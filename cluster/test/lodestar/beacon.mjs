@@ -1,4 +1,5 @@
-// Simulates a beacon node of the Capella fork for Lodestar's validator client, as an object in place of the HTTP API.
+// Simulates a beacon node of the Capella fork for Lodestar's validator client, as an object in
+// place of the HTTP API.
 //
 // Each slot has one proposer. Each validator attests once per epoch, in an even slot, and the first
 // two are always in the sync committee.

@@ -2,8 +2,9 @@
 //
 //   node client.mjs '{"signer":"http://127.0.0.1:9000","genesisTime":…,"genesisValidatorsRoot":"0x…","genesisForkVersion":"0x…","secondsPerSlot":3}'
 //
-// Prints lines of JSON: {"kind":"started","slot"}, then each published message with {"kind","slot","key","signed"},
-// where signed has pairs of a signing root and a signature, and {"kind":"error","text"}.
+// Prints lines of JSON: {"kind":"started","slot"}, then each published message with
+// {"kind","slot","key","signed"}, where signed has pairs of a signing root and a signature, and
+// {"kind":"error","text"}.
 import {setMaxListeners} from "node:events";
 import {mkdtempSync} from "node:fs";
 import {createIBeaconConfig, createIChainForkConfig, defaultChainConfig} from "@lodestar/config";

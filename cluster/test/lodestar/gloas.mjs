@@ -1,5 +1,6 @@
-// Stands in for a validator client across the Gloas fork, because npm has none that knows it. Lodestar's libraries decode the
-// keymanager API, encode each message, compute its signing root and verify its signature. The signer is told no root.
+// Stands in for a validator client across the Gloas fork, because npm has none that knows it.
+// Lodestar's libraries decode the keymanager API, encode each message, compute its signing root and
+// verify its signature. The signer is told no root.
 //
 //   node gloas.mjs '{"port":5062,"knowsGloas":true,"secondsPerSlot":2,"genesisForkVersion":"0x…","genesisValidatorsRoot":"0x…"}'
 //

@@ -1,5 +1,6 @@
-# The routes of the Beacon Node API that Keysteward uses, from the definitions in https://github.com/ethereum/beacon-APIs
-# (commit 7a58b5a4, CC0). It differs from them in these points:
+# The routes of the Beacon Node API that Keysteward uses, from the definitions in
+# https://github.com/ethereum/beacon-APIs (commit 7a58b5a4, CC0). It differs from them in these
+# points:
 # - Blocks, headers and envelopes have only the fields that Keysteward reads, in the forms of Electra and Gloas.
 # - Numbers and IDs have patterns. HTTP headers, unused parameters and the maximum lengths of lists are left out.
 # - Statuses have both the names that servers have used since phase 0 and those of 2026 (pending_minBalance, pending_lookahead).

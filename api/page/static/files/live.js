@@ -1,4 +1,5 @@
-// Follows /v1/events, fetches the view again when it has changed, and says when this node no longer answers.
+// Watches /v1/events, fetches the view again when it has changed, and says when this node no longer
+// answers.
 "use strict";
 
 const minimumPause = 1000; // between two refreshes, in milliseconds
@@ -94,14 +95,16 @@ function showAge() {
   Object.assign(find("#live"), { className: stale ? "s warn" : "s", textContent: stale || !signedIn ? old : "Live" });
   for (const link of document.querySelectorAll("[data-dialog]")) link.ariaDisabled = stale ? "true" : null;
 
-  // Old data alone proves nothing about the node: the tab may have slept. The node must also have left a request unanswered.
+  // Old data alone proves nothing about the node: the tab may have slept. The node must also have
+  // left a request unanswered.
   const unanswered = failedAt || (askedAt && Date.now() - askedAt > answerTime);
   showSilence(Boolean(unanswered) && Date.now() - Math.min(heardAt, failedAt || Infinity) > limit);
   const shownAsStale = view().age < 0 || view().age > staleAfter;
   if (stale !== shownAsStale && !askedAt && !document.hidden) refreshSoon();
 }
 
-// showSilence replaces the headline and dims the view, because nothing in it is known to be true any more.
+// showSilence replaces the headline and dims the view, because nothing in it is known to be true
+// any more.
 function showSilence(silent) {
   const banner = find("#silent");
   banner.hidden = !silent;

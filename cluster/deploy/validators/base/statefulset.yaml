@@ -1,5 +1,5 @@
-# A StatefulSet, because keys are assigned to a pod's name: validators-0 gets the same keys again after a
-# restart. Kubernetes never runs two pods of one name, unless one is force-deleted.
+# A StatefulSet, because keys are assigned to a pod's name: validators-0 gets the same keys again
+# after a restart. Kubernetes never runs two pods of one name, unless one is force-deleted.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -20,15 +20,16 @@ spec:
       enableServiceLinks: false # KEYSTEWARD_SERVICE_… would be read as flags
       # The sidecar must see the validator's processes, to stop them before the lease expires.
       shareProcessNamespace: true
-      # All containers run as the same user, or the sidecar could not do that: hold then reports `powerless`, and
-      # /livez returns 503.
+      # All containers run as the same user, or the sidecar could not do that: hold then reports
+      # `powerless`, and /livez returns 503.
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
-      # Time to write the slashing protection. The pod keeps its keys until its containers have terminated.
+      # Time to write the slashing protection. The pod keeps its keys until its containers have
+      # terminated.
       terminationGracePeriodSeconds: 60
       initContainers:
         # 1. Get the keys. New ones wait for their deposits.
@@ -39,7 +40,8 @@ spec:
             - --keys=4
             - --out=/keys
             - --layout=lighthouse
-            # The validator loads such keystores at once. They are as safe, because their password is random.
+            # The validator loads such keystores at once. They are as safe, because their password
+            # is random.
             - --kdf=fast
           env: &keysteward
             - {name: KEYSTEWARD_SERVER, value: "https://keysteward.keysteward.svc:8200"}
@@ -73,8 +75,8 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 600
-          # Returns 200 whatever the state of the lease, so only a sidecar that hangs is restarted. It then continues
-          # with the deadline from its file.
+          # Returns 200 whatever the state of the lease, so only a sidecar that hangs is restarted.
+          # It then continues with the deadline from its file.
           livenessProbe:
             httpGet: {path: /alive, port: health}
             periodSeconds: 5
@@ -89,8 +91,9 @@ spec:
             - {name: token, mountPath: /var/run/keysteward/token, readOnly: true}
             - {name: ca, mountPath: /var/run/keysteward/ca, readOnly: true}
       containers:
-        # 3. The validator. It must be the only container: with another one, Kubernetes could restart a killed
-        # validator while the sidecar is down. This example only decrypts the keystores and signs nothing.
+        # 3. The validator. It must be the only container: with another one, Kubernetes could
+        # restart a killed validator while the sidecar is down. This example only decrypts the
+        # keystores and signs nothing.
         - name: validator
           image: keysteward:dev
           args:
@@ -99,9 +102,9 @@ spec:
             - /keys
             - --keys=4
             - --every=30s
-          # Probes the sidecar: if it is unreachable or the lease has expired, Kubernetes stops the validator.
-          # periodSeconds * failureThreshold + terminationGracePeriodSeconds must be less than half of a lease:
-          # here 25 s, and half of the shortest lease is 90 s.
+          # Probes the sidecar: if it is unreachable or the lease has expired, Kubernetes stops the
+          # validator. periodSeconds * failureThreshold + terminationGracePeriodSeconds must be less
+          # than half of a lease: here 25 s, and half of the shortest lease is 90 s.
           livenessProbe:
             httpGet: {path: /livez, port: 8210}
             periodSeconds: 5

@@ -1,30 +1,38 @@
 # The shared pool to join. It must list this namespace. Required.
 pool: ""
-# One of the pool's `shared.groups`, such as this release's client or site. The copies of a key go to different groups.
+# One of the pool's `shared.groups`, such as this release's client or site. The copies of a key go
+# to different groups.
 group: ""
 replicas: 3
-# Name of the objects. Default: the release's name. Set it if a parent chart has this one more than once.
+# Name of the objects. Default: the release's name. Set it if a parent chart has this one more than
+# once.
 fullnameOverride: ""
 
 # One of `clients` below. To mix clients, install one release for each with the same pool.
 client: lighthouse
-# Replaces the image that `clients` has for the client. Required for Vero. Like keysteward.image, it can end in @sha256:….
-# Set it for mainnet and Hoodi: those images are older than the dates of the Gloas fork, and miss every duty from then on.
+# Replaces the image that `clients` has for the client. Required for Vero. Like keysteward.image, it
+# can end in @sha256:…. Set it for mainnet and Hoodi: those images are older than the dates of the
+# Gloas fork, and miss every duty from then on.
 image: ""
 imagePullSecrets: []
-# A name that the client knows, or custom for a network of your own. With "" the client gets no flag for its network.
+# A name that the client knows, or custom for a network of your own. With "" the client gets no flag
+# for its network.
 network: hoodi
-# For the network custom: a ConfigMap with its config.yaml, and for Lighthouse also deposit_contract_block.txt. It is mounted at
-# /network. With the preset minimal, Lodestar needs LODESTAR_PRESET=minimal in `extraEnv`, and Prysm and Nimbus an `image` built for it.
+# For the network custom: a ConfigMap with its config.yaml, and for Lighthouse also
+# deposit_contract_block.txt. It is mounted at /network. With the preset minimal, Lodestar needs
+# LODESTAR_PRESET=minimal in `extraEnv`, and Prysm and Nimbus an `image` built for it.
 networkConfigMap: ""
-# URL of a beacon node's REST API. Required, unless `beaconNodes` is set. Prysm also takes the HOST:PORT of a gRPC API, to which
-# it is slow to reconnect. With two copies of each key, install two releases, each with its own `group` and beacon node.
+# URL of a beacon node's REST API. Required, unless `beaconNodes` is set. Prysm also takes the
+# HOST:PORT of a gRPC API, to which it is slow to reconnect. With two copies of each key, install
+# two releases, each with its own `group` and beacon node.
 beaconNode: ""
-# Several beacon nodes, in place of `beaconNode`. The client switches to another one if one fails; Vero needs most of them to agree.
+# Several beacon nodes, in place of `beaconNode`. The client switches to another one if one fails;
+# Vero needs most of them to agree.
 beaconNodes: []
-# Registers the validators with builders and proposes their blocks. The beacon nodes need MEV-Boost for that.
-# From Gloas on this reaches no relay: name them in the pool's `builders` too, each with its maxExecutionPaymentGwei.
-# For a cap above 0, Lodestar first needs --allowDangerousTrustedPayments in `extraArgs`.
+# Registers the validators with builders and proposes their blocks. The beacon nodes need MEV-Boost
+# for that. From Gloas on this reaches no relay: name them in the pool's `builders` too, each with
+# its maxExecutionPaymentGwei. For a cap above 0, Lodestar first needs
+# --allowDangerousTrustedPayments in `extraArgs`.
 builder: false
 # Used for a key until the proxy has set the pool's, and if the pool has none. Required.
 feeRecipient: ""
@@ -40,15 +48,16 @@ priorityClassName: ""
 # Additional pod annotations and labels. They cannot replace the labels that select the pods.
 podAnnotations: {}
 podLabels: {}
-# Security context of the pods. On OpenShift, set the three IDs to auto, so that the platform chooses them.
-# Both containers need the same user, because the proxy reads the client's token.
+# Security context of the pods. On OpenShift, set the three IDs to auto, so that the platform
+# chooses them. Both containers need the same user, because the proxy reads the client's token.
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
 # More variables and mounts of the client's container, and more volumes and containers of the pod.
 extraEnv: []
 extraVolumeMounts: []
 extraVolumes: []
 extraContainers: []
-# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for two literal braces.
+# More objects of the release, each as a map or a string. They are templates: write {{ "{{" }} for
+# two literal braces.
 extraObjects: []
 
 # PodMonitor (monitoring.coreos.com/v1) for the metrics of the proxies.
@@ -57,16 +66,18 @@ podMonitor: {enabled: false, interval: 30s, labels: {}}
 networkPolicy:
   # Lets other pods reach only the proxy's health port.
   enabled: false
-  # Further allowed traffic to the pods, such as to the client's metrics or a mesh's port: a list of NetworkPolicyIngressRule.
+  # Further allowed traffic to the pods, such as to the client's metrics or a mesh's port: a list of
+  # NetworkPolicyIngressRule.
   ingress: []
-  # Allowed destinations, which must include DNS, the signers and the beacon nodes: a list of NetworkPolicyEgressRule. Default: all.
-  # From Gloas on, Vero must also reach the pool's builders.
+  # Allowed destinations, which must include DNS, the signers and the beacon nodes: a list of
+  # NetworkPolicyEgressRule. Default: all. From Gloas on, Vero must also reach the pool's builders.
   egress: []
 
 # More than four epochs (1536 s): a stopping pod signs that long if no other pod takes its keys.
 terminationGracePeriodSeconds: 1600
 
-# The value `pods` of Keysteward's chart must allow this account. Only one release in a namespace can create it.
+# The value `pods` of Keysteward's chart must allow this account. Only one release in a namespace
+# can create it.
 serviceAccount: {name: validator, create: true, annotations: {}, labels: {}}
 
 keysteward:
@@ -78,11 +89,13 @@ keysteward:
     - https://keysteward-2.keysteward-peers.keysteward.svc.cluster.local:9000
   # Has the CA of their certificates as ca.crt.
   caConfigMap: keysteward-ca
-  # NAMESPACE/SECRET from which helm install and helm upgrade copy ca.crt, in place of caConfigMap. helm template cannot.
+  # NAMESPACE/SECRET from which helm install and helm upgrade copy ca.crt, in place of caConfigMap.
+  # helm template cannot.
   caFrom: ""
   tokenAudience: keysteward
-  # Lifetime of a pod's token, 600 or more. Pods keep signing for at least a fifth of it while the Kubernetes API is down.
-  # A stolen token works for as long as it lasts, unless its pod is deleted: see SECURITY.md.
+  # Lifetime of a pod's token, 600 or more. Pods keep signing for at least a fifth of it while the
+  # Kubernetes API is down. A stolen token works for as long as it lasts, unless its pod is deleted:
+  # see SECURITY.md.
   tokenExpirationSeconds: 86400
   resources:
     requests: {cpu: 10m, memory: 32Mi}

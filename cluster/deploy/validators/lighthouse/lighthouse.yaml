@@ -15,15 +15,16 @@ spec:
             - --layout=lighthouse
             # Lighthouse warns of each such keystore, but its random password needs no stretching.
             - --kdf=fast
-            # The next container imports this file. So keys that this pod's name held before need no quarantine of
-            # two epochs. The members must know the network (--network).
+            # The next container imports this file. So keys that this pod's name held before need no
+            # quarantine of two epochs. The members must know the network (--network).
             - --slashing-protection=/keys/slashing-protection.json
-          # Only the validator reads this variable. It is here too, so that a pod without it takes no keys and causes no deposits.
+          # Only the validator reads this variable. It is here too, so that a pod without it takes
+          # no keys and causes no deposits.
           env:
             - name: FEE_RECIPIENT
               valueFrom: {configMapKeyRef: {name: fee-recipient, key: address}}
-        # Slashing protection is in memory and empty in a new pod. What earlier pods may have signed must be
-        # imported before the validator signs: if this fails, the pod does not start.
+        # Slashing protection is in memory and empty in a new pod. What earlier pods may have signed
+        # must be imported before the validator signs: if this fails, the pod does not start.
         - name: slashing-protection
           image: sigp/lighthouse:v8.3.3
           command: [lighthouse]
@@ -55,7 +56,8 @@ spec:
             - --datadir=/keys
             - --beacon-nodes=http://beacon.beacon.svc:5052
             - --suggested-fee-recipient=$(FEE_RECIPIENT)
-            # Additional protection; the validator is offline for two to three epochs after each start:
+            # Additional protection; the validator is offline for two to three epochs after each
+            # start:
             # - --enable-doppelganger-protection
             - --logfile-max-number=0
           env:

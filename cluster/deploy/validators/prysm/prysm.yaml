@@ -14,16 +14,17 @@ spec:
             - --out=/keys
             - --layout=prysm
             - --kdf=fast
-            # The next container imports this file into /keys/prysm-data, which allocate prepares for that. The
-            # members must know the network (--network).
+            # The next container imports this file into /keys/prysm-data, which allocate prepares
+            # for that. The members must know the network (--network).
             - --slashing-protection=/keys/slashing-protection.json
-          # Only the validator reads this variable. It is here too, so that a pod without it takes no keys and causes no deposits.
+          # Only the validator reads this variable. It is here too, so that a pod without it takes
+          # no keys and causes no deposits.
           env:
             - name: FEE_RECIPIENT
               valueFrom: {configMapKeyRef: {name: fee-recipient, key: address}}
-        # What earlier pods may have signed must be imported before the validator signs: if this fails, the pod does
-        # not start. Keep --datadir and --enable-minimal-slashing-protection in both containers: with its other
-        # database Prysm disables keys when an import is repeated.
+        # What earlier pods may have signed must be imported before the validator signs: if this
+        # fails, the pod does not start. Keep --datadir and --enable-minimal-slashing-protection in
+        # both containers: with its other database Prysm disables keys when an import is repeated.
         - name: slashing-protection
           image: prysm-validator
           args:
@@ -54,7 +55,8 @@ spec:
             - --enable-minimal-slashing-protection
             - --accept-terms-of-use
             - --beacon-rpc-provider=beacon.beacon.svc:4000
-            # For a pool with a fee recipient, use --config-file instead of this flag (docs/validators/pools.md).
+            # For a pool with a fee recipient, use --config-file instead of this flag
+            # (docs/validators/pools.md).
             - --suggested-fee-recipient=$(FEE_RECIPIENT)
           env:
             - name: FEE_RECIPIENT
