@@ -103,7 +103,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
+	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, serveOpenAPI)}
 	page := page.New(page.Config{
 		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
 		TokenHint: cfg.TokenHint, OneAddress: cfg.HTTP.ForwardToLeader,
@@ -123,7 +123,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	return s, gate, err
 }
 
-func document(*httpserver.Call) (httpserver.Answer, error) {
+func serveOpenAPI(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Stream("application/yaml", func(w io.Writer) error {
 		_, err := w.Write(Document)
 		return err

@@ -25,11 +25,11 @@ func storedToken(t *fsmpb.Token) accessToken {
 	}
 	return accessToken{
 		caller: caller.forPod(t.GetPod(), int(t.GetMaxKeys())), suspended: t.GetSuspended(),
-		created: timeOf(t.GetCreatedWallMs()), extended: timeOf(t.GetExtendedWallMs()), expires: timeOf(t.GetExpiresWallMs()),
+		created: timeFromWallMs(t.GetCreatedWallMs()), extended: timeFromWallMs(t.GetExtendedWallMs()), expires: timeFromWallMs(t.GetExpiresWallMs()),
 	}
 }
 
-func timeOf(wallMs int64) time.Time {
+func timeFromWallMs(wallMs int64) time.Time {
 	if wallMs == 0 {
 		return time.Time{}
 	}

@@ -48,7 +48,7 @@ type addressTable struct {
 	last Addresses
 }
 
-func (t *addressTable) note(u User, now time.Time) {
+func (t *addressTable) record(u User, now time.Time) {
 	switch {
 	case !u.LacksAddress() && IsOnlySubject(u.Address(), []string{u.Subject}):
 		t.add(Addresses{AsSubject: now})
@@ -64,10 +64,10 @@ func (t *addressTable) note(u User, now time.Time) {
 func (t *addressTable) add(a Addresses) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.last.Given = later(t.last.Given, a.Given)
-	t.last.AsSubject = later(t.last.AsSubject, a.AsSubject)
-	t.last.Lacking = later(t.last.Lacking, a.Lacking)
-	t.last.Unknown = later(t.last.Unknown, a.Unknown)
+	t.last.Given = laterOf(t.last.Given, a.Given)
+	t.last.AsSubject = laterOf(t.last.AsSubject, a.AsSubject)
+	t.last.Lacking = laterOf(t.last.Lacking, a.Lacking)
+	t.last.Unknown = laterOf(t.last.Unknown, a.Unknown)
 }
 
 // Addresses returns what this node has seen, and what the other members have reported.

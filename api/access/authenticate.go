@@ -21,7 +21,7 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 	if d := delegationOf(r); d != nil {
 		return g.authenticateDelegated(r.Context(), d, remote, rule)
 	}
-	if token, given := bearer(r); given {
+	if token, given := bearerToken(r); given {
 		return g.authenticateToken(r.Context(), token, remote, rule)
 	}
 	if s, valid := g.sessionOf(r); valid && !rule.signing {
@@ -37,7 +37,7 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 
 func (g *Gate) noCredentials(remote string) error {
 	return g.Deny(remote, "no-credentials",
-		challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
+		challengeProblem("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
 			"avoid the redirect with the header X-Keysteward-Forward: true, or use curl --location-trusted"))
 }
 
@@ -46,7 +46,7 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string,
 	if err != nil {
 		return Caller{}, g.Deny(remote, "certificate", problem.New(problem.Forbidden, "%v", err))
 	}
-	g.uses.noteCertificate(certificate, caller, rule, failpoint.Now())
+	g.uses.recordCertificate(certificate, caller, rule, failpoint.Now())
 	return caller, nil
 }
 
@@ -65,12 +65,12 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 		case err != nil:
 			return Caller{}, err
 		case !known:
-			return Caller{}, g.wrongToken(remote, unknownToken, "unknown token")
+			return Caller{}, g.rejectInvalidToken(remote, unknownToken, "unknown token")
 		}
 		return t.caller, g.checkToken(t, remote, rule)
 	}
 	if err := g.cfg.PodTokens.CheckClaims(token); err != nil {
-		return Caller{}, g.wrongToken(remote, "pod-token", err.Error())
+		return Caller{}, g.rejectInvalidToken(remote, "pod-token", err.Error())
 	}
 	return g.authenticatePod(ctx, token, remote, rule)
 }
@@ -79,10 +79,10 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 // because the caller has shown that it knows the secret.
 func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	now := failpoint.Now()
-	g.uses.noteToken(t, rule, now)
+	g.uses.recordToken(t, rule, now)
 	switch {
 	case t.suspended:
-		return g.Deny(remote, suspendedToken, challenge(`, error="invalid_token"`, fmt.Sprintf(
+		return g.Deny(remote, suspendedToken, challengeProblem(`, error="invalid_token"`, fmt.Sprintf(
 			"%s is suspended after a restore: an admin can reactivate it with keysteward tokens confirm %s, or create another",
 			t, t.caller.Credential)))
 	case t.hasExpired(now):
@@ -90,19 +90,19 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 		if t.caller.Method == byTokenFile {
 			advice = "change its expiry in the servers' --token-hashes"
 		}
-		return g.Deny(remote, expiredToken, challenge(`, error="invalid_token"`,
+		return g.Deny(remote, expiredToken, challengeProblem(`, error="invalid_token"`,
 			fmt.Sprintf("%s expired at %s: %s", t, t.expires.UTC().Format(time.RFC3339), advice)))
 	}
 	return nil
 }
 
-// wrongToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have
+// rejectInvalidToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have
 // arrived, it tells the caller to wait instead.
-func (g *Gate) wrongToken(remote, reason, detail string) error {
-	if wait := g.logins.wrong.count(remote); wait > 0 {
+func (g *Gate) rejectInvalidToken(remote, reason, detail string) error {
+	if wait := g.logins.localRejections.record(remote); wait > 0 {
 		return g.tooManyLogins(remote, wait)
 	}
-	return g.Deny(remote, reason, challenge(`, error="invalid_token"`, detail))
+	return g.Deny(remote, reason, challengeProblem(`, error="invalid_token"`, detail))
 }
 
 func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
@@ -114,12 +114,12 @@ func HasBearer(r *http.Request) bool {
 	if d := delegationOf(r); d != nil {
 		return d.Kind == kindBearer
 	}
-	_, given := bearer(r)
+	_, given := bearerToken(r)
 	return given
 }
 
-// bearer returns the token of the request (RFC 6750).
-func bearer(r *http.Request) (token string, given bool) {
+// bearerToken returns the token of the request (RFC 6750).
+func bearerToken(r *http.Request) (token string, given bool) {
 	scheme, token, found := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !found || !strings.EqualFold(scheme, "Bearer") {
 		return "", false
@@ -138,7 +138,7 @@ func certificateOf(r *http.Request) *x509.Certificate {
 // tokenIDOf derives a token's ID from its hash. The state machine derives the ID in the same way.
 func tokenIDOf(hash [sha256.Size]byte) string { return hex.EncodeToString(hash[:8]) }
 
-func challenge(more, detail string) *problem.Problem {
+func challengeProblem(more, detail string) *problem.Problem {
 	p := problem.New(problem.Unauthenticated, "%s", detail)
 	p.Challenge = `Bearer realm="keysteward"` + more
 	return p

@@ -103,7 +103,7 @@ func (c Caller) Limited() bool {
 // Key identifies the caller for rate limits.
 func (c Caller) Key() string {
 	if c.Method == "" {
-		return "address " + network(c.Remote)
+		return "address " + addressPrefix(c.Remote)
 	}
 	return c.Method + " " + c.Credential + " " + c.Name
 }
@@ -111,21 +111,21 @@ func (c Caller) Key() string {
 // Sees reports whether the caller may read information about a pod.
 func (c Caller) Sees(namespace, pod string) bool {
 	if len(c.Pools) == 0 || c.Pod != nil {
-		return c.hasName(namespace, pod)
+		return c.allowsPodName(namespace, pod)
 	}
-	return c.mayUse(namespace, pod) && len(c.state().PoolsOfPod(namespace, pod)) > 0
+	return c.mayActForPod(namespace, pod) && len(c.state().PoolsOfPod(namespace, pod)) > 0
 }
 
-// mayUse reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts a pod that belongs to no pool
+// mayActForPod reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts a pod that belongs to no pool
 // yet. A caller that is limited to pools must have access to every pool that the pod belongs to.
-func (c Caller) mayUse(namespace, pod string) bool {
-	return c.hasName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
+func (c Caller) mayActForPod(namespace, pod string) bool {
+	return c.allowsPodName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
 		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
 }
 
 // SeesInPool reports whether the caller's limits allow both the pod and the pool.
 func (c Caller) SeesInPool(namespace, pod, pool string) bool {
-	return c.hasName(namespace, pod) && c.InPool(pool)
+	return c.allowsPodName(namespace, pod) && c.InPool(pool)
 }
 
 // InPool reports whether the caller may use the named pool, or a part of it. An empty name means the default pool.
@@ -140,8 +140,8 @@ func (c Caller) HasPool(name string) bool {
 	return !c.Limited() || hasWholePool
 }
 
-// hasName reports whether the caller's limits allow a pod's namespace and name. It does not check the pod's pools.
-func (c Caller) hasName(namespace, pod string) bool {
+// allowsPodName reports whether the caller's limits allow a pod's namespace and name. It does not check the pod's pools.
+func (c Caller) allowsPodName(namespace, pod string) bool {
 	switch {
 	case !c.Limited():
 		return true

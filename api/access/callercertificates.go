@@ -27,15 +27,15 @@ func (c CallerCertificate) IsOf(caller *Caller) bool {
 	return caller.Method == byCertificate && caller.Credential == c.Serial && caller.Name == c.Name
 }
 
-func (c CallerCertificate) life() time.Duration { return c.Expires.Sub(c.Issued) }
+func (c CallerCertificate) lifetime() time.Duration { return c.Expires.Sub(c.Issued) }
 
 // Notice returns when the warnings about the expiry begin.
-func (c CallerCertificate) Notice() time.Time { return c.Expires.Add(-c.life() / noticeShare) }
+func (c CallerCertificate) Notice() time.Time { return c.Expires.Add(-c.lifetime() / noticeDivisor) }
 
-// isDue reports whether the expiry is announced. A short-lived certificate is usually renewed by a program, so it counts only if
+// needsExpiryWarning reports whether the expiry is announced. A short-lived certificate is usually renewed by a program, so it counts only if
 // it is still used shortly before its end.
-func (c CallerCertificate) isDue(now time.Time) bool {
-	if c.life() <= shortLife {
+func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
+	if c.lifetime() <= temporaryLifetime {
 		return !c.Last.Before(c.Notice()) && now.Before(c.Expires)
 	}
 	return !now.Before(c.Notice())
@@ -53,7 +53,7 @@ type certificateOwner struct {
 	role Role
 }
 
-func (t *callerCertificates) note(c *x509.Certificate, caller Caller, now time.Time) {
+func (t *callerCertificates) recordUse(c *x509.Certificate, caller Caller, now time.Time) {
 	if c.NotBefore.IsZero() { // The sessions of older versions lack it.
 		return
 	}
@@ -77,7 +77,9 @@ func (t *callerCertificates) add(c CallerCertificate) {
 func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.last, func(_ certificateOwner, c CallerCertificate) bool { return now.Sub(c.Last) >= c.life()/inUseShare })
+	maps.DeleteFunc(t.last, func(_ certificateOwner, c CallerCertificate) bool {
+		return now.Sub(c.Last) >= c.lifetime()/inUseDivisor
+	})
 	return slices.SortedFunc(maps.Values(t.last), func(a, b CallerCertificate) int {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Name, b.Name))
 	})
@@ -86,5 +88,5 @@ func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
 // ExpiringCertificates returns the client certificates that callers of the API need to replace.
 func (g *Gate) ExpiringCertificates(now time.Time) []CallerCertificate {
 	inUse := g.withRenewed(g.uses.callers.inUse(now), now)
-	return slices.DeleteFunc(inUse, func(c CallerCertificate) bool { return !c.isDue(now) })
+	return slices.DeleteFunc(inUse, func(c CallerCertificate) bool { return !c.needsExpiryWarning(now) })
 }

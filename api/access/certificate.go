@@ -34,7 +34,7 @@ const certificateRolePrefix = "keysteward:"
 // A nil CertificateRoles takes the role from the certificate's organization: keysteward:admin, keysteward:operator or
 // keysteward:viewer.
 type CertificateRoles struct {
-	file *watched[[]certificateEntry]
+	file *watchedFile[[]certificateEntry]
 }
 
 type certificateEntry struct {
@@ -52,14 +52,14 @@ type certificateEntry struct {
 
 // OpenCertificateRoles reads the file; its errors wrap [ErrCertificateRoles].
 func OpenCertificateRoles(path string, log *slog.Logger) (*CertificateRoles, error) {
-	file, err := watch("file of certificates' roles", path, log, parseCertificateRoles)
+	file, err := watchFile("file of certificates' roles", path, log, parseCertificateRoles)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCertificateRoles, err)
 	}
 	return &CertificateRoles{file: file}, nil
 }
 
-func parseCertificateRoles(data []byte) (none parsed[[]certificateEntry], _ error) {
+func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ error) {
 	var file struct {
 		Certificates []certificateEntry `json:"certificates"`
 	}
@@ -81,7 +81,7 @@ func parseCertificateRoles(data []byte) (none parsed[[]certificateEntry], _ erro
 			return none, fmt.Errorf("%s: %w", entry(), limits)
 		}
 	}
-	return parsed[[]certificateEntry]{without(file.Certificates, empty), empty.describe(data, "certificates", "certificate")}, nil
+	return parsedFile[[]certificateEntry]{withoutIgnoredEntries(file.Certificates, empty), empty.describe(data, "certificates", "certificate")}, nil
 }
 
 // Lookup returns the caller for a certificate that the TLS handshake has verified. It checks the expiry again, because
@@ -89,11 +89,11 @@ func parseCertificateRoles(data []byte) (none parsed[[]certificateEntry], _ erro
 func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, error) {
 	if now.After(c.NotAfter) {
 		return Caller{}, fmt.Errorf("the client certificate of %s expired at %s: issue a new one with %s",
-			subject(c), c.NotAfter.UTC().Format(time.RFC3339), RenewCertificate)
+			quotedSubject(c), c.NotAfter.UTC().Format(time.RFC3339), RenewCertificate)
 	}
 	caller := Caller{Name: c.Subject.CommonName, Method: byCertificate, Credential: c.SerialNumber.Text(16)}
 	if r == nil {
-		return byOrganization(c, caller)
+		return callerByOrganization(c, caller)
 	}
 	for _, e := range r.file.current() {
 		if !e.matches(c) {
@@ -106,9 +106,9 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 		if e.Name != "" {
 			caller.Name = e.Name
 		}
-		return named(c, caller)
+		return checkCallerName(c, caller)
 	}
-	return Caller{}, fmt.Errorf("no entry of the certificate roles file matches the client certificate of %s", subject(c))
+	return Caller{}, fmt.Errorf("no entry of the certificate roles file matches the client certificate of %s", quotedSubject(c))
 }
 
 func (e certificateEntry) matches(c *x509.Certificate) bool {
@@ -124,37 +124,37 @@ func (e certificateEntry) matches(c *x509.Certificate) bool {
 		has(e.DNSName, c.DNSNames) && has(e.Email, c.EmailAddresses) && has(e.URI, uris)
 }
 
-// byOrganization takes the caller's role from the certificate's organizations. Exactly one of them must name a role.
-func byOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
+// callerByOrganization takes the caller's role from the certificate's organizations. Exactly one of them must name a role.
+func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	for _, organization := range c.Subject.Organization {
 		role, names := strings.CutPrefix(organization, certificateRolePrefix)
 		switch {
 		case !names:
 		case caller.Role != "":
-			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", subject(c))
+			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", quotedSubject(c))
 		case !slices.Contains(assignableRoles, Role(role)):
 			return Caller{}, fmt.Errorf("the client certificate of %s has the role %q, which must be admin, operator or viewer",
-				subject(c), problem.Shorten(role))
+				quotedSubject(c), problem.Shorten(role))
 		default:
 			caller.Role = Role(role)
 		}
 	}
 	if caller.Role == "" {
 		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization must be keysteward:admin, "+
-			"keysteward:operator or keysteward:viewer", subject(c))
+			"keysteward:operator or keysteward:viewer", quotedSubject(c))
 	}
-	return named(c, caller)
+	return checkCallerName(c, caller)
 }
 
-// named returns the caller unchanged, or an error if the caller's name is not safe to use in logs and audit records.
-func named(c *x509.Certificate, caller Caller) (Caller, error) {
+// checkCallerName returns the caller unchanged, or an error if the caller's name is not safe to use in logs and audit records.
+func checkCallerName(c *x509.Certificate, caller Caller) (Caller, error) {
 	if !TokenName.MatchString(caller.Name) {
-		return Caller{}, fmt.Errorf("the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -", subject(c))
+		return Caller{}, fmt.Errorf("the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -", quotedSubject(c))
 	}
 	return caller, nil
 }
 
-// subject returns the certificate's subject, quoted and shortened for an error message.
-func subject(c *x509.Certificate) string {
+// quotedSubject returns the certificate's subject, quoted and shortened for an error message.
+func quotedSubject(c *x509.Certificate) string {
 	return fmt.Sprintf("%q", problem.Shorten(c.Subject.String()))
 }

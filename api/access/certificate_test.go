@@ -128,7 +128,7 @@ func FuzzRoleFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r := &CertificateRoles{file: &watched[[]certificateEntry]{load: func() parsed[[]certificateEntry] { return entries }}}
+		r := &CertificateRoles{file: &watchedFile[[]certificateEntry]{load: func() parsedFile[[]certificateEntry] { return entries }}}
 		caller, err := r.Lookup(certificateFor(cn, organization), time.Now())
 		if err == nil {
 			require.Contains(t, assignableRoles, caller.Role)

@@ -24,7 +24,7 @@ type certificateNames struct {
 	URIs          []string  `json:"uri,omitempty"`
 }
 
-func namesOf(c *x509.Certificate) *certificateNames {
+func certificateNamesOf(c *x509.Certificate) *certificateNames {
 	sum := sha256.Sum256(c.Raw)
 	n := &certificateNames{
 		SHA256: sum[:], Serial: c.SerialNumber, NotBefore: c.NotBefore, NotAfter: c.NotAfter, CommonName: c.Subject.CommonName,
@@ -37,7 +37,7 @@ func namesOf(c *x509.Certificate) *certificateNames {
 }
 
 func (n *certificateNames) describes(c *x509.Certificate) bool {
-	return c != nil && bytes.Equal(n.SHA256, namesOf(c).SHA256)
+	return c != nil && bytes.Equal(n.SHA256, certificateNamesOf(c).SHA256)
 }
 
 func (n *certificateNames) certificate() *x509.Certificate {

@@ -18,10 +18,10 @@ import (
 // Cookies encrypts the values of browser cookies with AES-256-GCM. All unsealed cluster members use the same key, so a
 // cookie needs no replicated state and works without a leader.
 type Cookies struct {
-	shared func() ([]byte, error) // shared returns the key that all members have. It can be nil.
-	// own is a random key of this process. It is used while the shared key is unavailable, so that an operator can sign in to a
+	sharedKey func() ([]byte, error) // sharedKey returns the key that all members have. It can be nil.
+	// localKey is a random key of this process. It is used while the shared key is unavailable, so that an operator can sign in to a
 	// sealed node and see why it is sealed.
-	own []byte
+	localKey []byte
 }
 
 // Each cookie value is encrypted with its own key, derived with a random salt. No key is used twice, so the GCM nonce can
@@ -37,27 +37,27 @@ const (
 const maxCookie = 4000
 
 func newCookies(shared func() ([]byte, error)) *Cookies {
-	c := &Cookies{shared: shared, own: make([]byte, keyBytes)}
-	_, _ = rand.Read(c.own)
+	c := &Cookies{sharedKey: shared, localKey: make([]byte, keyBytes)}
+	_, _ = rand.Read(c.localKey)
 	return c
 }
 
 // keys returns the keys that can decrypt a cookie. The first one is used to encrypt.
 func (c *Cookies) keys() [][]byte {
-	if c.shared != nil {
-		if key, err := c.shared(); err == nil {
-			return [][]byte{key, c.own}
+	if c.sharedKey != nil {
+		if key, err := c.sharedKey(); err == nil {
+			return [][]byte{key, c.localKey}
 		}
 	}
-	return [][]byte{c.own}
+	return [][]byte{c.localKey}
 }
 
 // requireSharedKey makes a client try another node, where this one would wrongly say that a session is unknown.
 func (c *Cookies) requireSharedKey() error {
-	if c.shared == nil {
+	if c.sharedKey == nil {
 		return nil
 	}
-	if _, err := c.shared(); err != nil {
+	if _, err := c.sharedKey(); err != nil {
 		return problem.New(problem.Sealed, "this node cannot read sessions, because it is sealed or starting, "+
 			"or a restore has brought back a removed key-encryption key: repeat the request")
 	}

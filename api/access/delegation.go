@@ -21,8 +21,8 @@ const (
 	CurrentLeader Audience = "forwarded request with its kind of credential"
 )
 
-// delegationLife is how long a delegation is valid. It is generous because the members' clocks can differ.
-const delegationLife = 5 * time.Minute
+// delegationLifetime is how long a delegation is valid. It is generous because the members' clocks can differ.
+const delegationLifetime = 5 * time.Minute
 
 // credentialKind says what the caller of a forwarded request showed to the follower.
 type credentialKind string
@@ -68,15 +68,15 @@ func requestDigest(r *http.Request) []byte {
 // The member that receives the forwarded request passes the text to [Gate.Delegated].
 func (g *Gate) Delegate(r *http.Request, to Audience) (string, error) {
 	d := g.describeCredential(r)
-	d.Session.Expires = failpoint.Now().Add(delegationLife)
-	d.Remote = remoteOf(r)
+	d.Session.Expires = failpoint.Now().Add(delegationLifetime)
+	d.Remote = remoteHost(r)
 	d.Request = requestDigest(r)
 	return g.cookies.encrypt(string(to), d)
 }
 
 // describeCredential chooses among the credentials of a request in the same order as [Gate.authenticate].
 func (g *Gate) describeCredential(r *http.Request) delegation {
-	if token, given := bearer(r); given {
+	if token, given := bearerToken(r); given {
 		hash := sha256.Sum256([]byte(token))
 		d := delegation{Kind: kindBearer, Session: session{TokenHash: hash[:]}}
 		if podtoken.IsJWT(token) || g.isCommandLine(token) {
@@ -88,7 +88,7 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 		return delegation{Kind: kindSession, Session: s}
 	}
 	if c := certificateOf(r); c != nil {
-		return delegation{Kind: kindCertificate, Session: session{Certificate: namesOf(c)}}
+		return delegation{Kind: kindCertificate, Session: session{Certificate: certificateNamesOf(c)}}
 	}
 	return delegation{Kind: kindNone}
 }

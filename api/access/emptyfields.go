@@ -83,15 +83,15 @@ func emptyField(entry map[string]any, narrowing []string) string {
 
 // describe names the entries in the order of the file. The noun is that of one entry of the member list.
 func (e emptyFields) describe(data []byte, list, noun string) (ignored []IgnoredEntry) {
-	const most = 100 // Finding a line reads the file again.
-	for _, i := range slices.Sorted(maps.Keys(e))[:min(len(e), most)] {
+	const limit = 100 // Finding a line reads the file again.
+	for _, i := range slices.Sorted(maps.Keys(e))[:min(len(e), limit)] {
 		ignored = append(ignored, IgnoredEntry{Entry: fmt.Sprintf("%s %d%s", noun, i+1, textfile.ItemLine(data, list, i)), Field: e[i]})
 	}
 	return ignored
 }
 
-// without returns the entries that are not ignored.
-func without[T any](entries []T, ignored emptyFields) (kept []T) {
+// withoutIgnoredEntries returns the entries that are not ignored.
+func withoutIgnoredEntries[T any](entries []T, ignored emptyFields) (kept []T) {
 	for i, entry := range entries {
 		if ignored[i] == "" {
 			kept = append(kept, entry)

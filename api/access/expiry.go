@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// noticeShare is the divisor for the warning period: an expiry is announced during the last 1/6 of a credential's
+	// noticeDivisor is the divisor for the warning period: an expiry is announced during the last 1/6 of a credential's
 	// lifetime.
-	noticeShare = 6
-	// inUseShare sets how long a token counts as in use after its last request: for its lifetime divided by inUseShare. For a
+	noticeDivisor = 6
+	// inUseDivisor sets how long a token counts as in use after its last request: for its lifetime divided by inUseDivisor. For a
 	// 90-day token that is 30 days, which bridges the gap between the runs of a monthly job.
-	inUseShare = 3
-	// shortLife is the lifetime up to which a token counts as temporary, which means that its owner expects it to expire.
-	shortLife = 24 * time.Hour
-	// fileTokenLife is the lifetime assumed for tokens from the token file, because that file has no creation times.
-	fileTokenLife = 90 * 24 * time.Hour
-	// dutyGap is the longest time between two requests of a running validator client. It is more than an epoch.
-	dutyGap = 10 * time.Minute
+	inUseDivisor = 3
+	// temporaryLifetime is the lifetime up to which a token counts as temporary, which means that its owner expects it to expire.
+	temporaryLifetime = 24 * time.Hour
+	// fileTokenLifetime is the lifetime assumed for tokens from the token file, because that file has no creation times.
+	fileTokenLifetime = 90 * 24 * time.Hour
+	// maxValidatorRequestGap is the longest time between two requests of a running validator client. It is more than an epoch.
+	maxValidatorRequestGap = 10 * time.Minute
 )
 
 // ExpiringToken is an access token that is still needed, and that has expired or is in the last sixth of its life.
@@ -41,13 +41,13 @@ func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringTok
 	uses := g.uses.all()
 	for t := range g.accessTokens(view) {
 		use := uses[t.caller.Credential]
-		if t.expires.IsZero() || t.suspended || now.Before(t.notice()) || !t.isNeeded(use, now) {
+		if t.expires.IsZero() || t.suspended || now.Before(t.warningStart()) || !t.isInUse(use, now) {
 			continue
 		}
 		t.caller.state = g.state
 		list = append(list, ExpiringToken{
-			Caller: t.caller, Notice: t.notice(), Expires: t.expires, InFile: t.caller.Method == byTokenFile,
-			StopsDuties: t.hasExpired(now) && !use.ByValidator.Before(t.expires) && now.Sub(use.ByValidator) < dutyGap,
+			Caller: t.caller, Notice: t.warningStart(), Expires: t.expires, InFile: t.caller.Method == byTokenFile,
+			StopsDuties: t.hasExpired(now) && !use.ByValidator.Before(t.expires) && now.Sub(use.ByValidator) < maxValidatorRequestGap,
 		})
 	}
 	slices.SortFunc(list, func(a, b ExpiringToken) int {
@@ -74,24 +74,26 @@ func (g *Gate) accessTokens(view *fsm.View) iter.Seq[accessToken] {
 	}
 }
 
-// life is the time from the token's creation, or from its last extension, to its expiry.
-func (t accessToken) life() time.Duration {
+// lifetime is the time from the token's creation, or from its last extension, to its expiry.
+func (t accessToken) lifetime() time.Duration {
 	if t.created.IsZero() {
-		return fileTokenLife
+		return fileTokenLifetime
 	}
 	return t.expires.Sub(cmp.Or(t.extended, t.created))
 }
 
-func (t accessToken) notice() time.Time { return t.expires.Add(-t.life() / noticeShare) }
+func (t accessToken) warningStart() time.Time { return t.expires.Add(-t.lifetime() / noticeDivisor) }
 
-// isNeeded reports whether the token is still in use, so that its expiry deserves a warning. A pod's token counts as in use
+// isInUse reports whether the token is still in use, so that its expiry deserves a warning. A pod's token counts as in use
 // even without requests, because a stopped pod needs the token at its next start.
-func (t accessToken) isNeeded(use TokenUse, now time.Time) bool {
-	inUse := func(last time.Time) bool { return now.Sub(last) < max(t.life()/inUseShare, dutyGap) }
+func (t accessToken) isInUse(use TokenUse, now time.Time) bool {
+	inUse := func(last time.Time) bool {
+		return now.Sub(last) < max(t.lifetime()/inUseDivisor, maxValidatorRequestGap)
+	}
 	switch {
 	case t.caller.Role == RolePod:
 		return inUse(t.expires) || inUse(use.Last)
-	case t.expires.Sub(t.created) <= shortLife:
+	case t.expires.Sub(t.created) <= temporaryLifetime:
 		return inUse(use.ByValidator)
 	}
 	return inUse(use.Last)

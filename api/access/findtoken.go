@@ -19,14 +19,14 @@ type Freshness interface {
 	LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*fsmpb.Token, error)
 }
 
-// unreplicated is the [Freshness] of a state that has no other copy.
-type unreplicated struct{ gate *Gate }
+// unreplicatedFreshness is the [Freshness] of a state that has no other copy.
+type unreplicatedFreshness struct{ gate *Gate }
 
-func (unreplicated) Current() bool { return true }
+func (unreplicatedFreshness) Current() bool { return true }
 
-func (unreplicated) WasCurrent() bool { return true }
+func (unreplicatedFreshness) WasCurrent() bool { return true }
 
-func (u unreplicated) LeadersToken(_ context.Context, hash tokenHash) (*fsmpb.Token, error) {
+func (u unreplicatedFreshness) LeadersToken(_ context.Context, hash tokenHash) (*fsmpb.Token, error) {
 	return u.gate.state().TokenBySHA256(hash), nil
 }
 
@@ -56,7 +56,7 @@ func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) 
 	current := freshness.Current()
 	own := g.state().TokenBySHA256(hash)
 	if own == nil {
-		if wait := g.logins.wrong.wait(remote); wait > 0 {
+		if wait := g.logins.localRejections.retryAfter(remote); wait > 0 {
 			return nil, g.tooManyLogins(remote, wait)
 		}
 	} else if current && storedToken(own).isValid(failpoint.Now()) {

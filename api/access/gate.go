@@ -86,8 +86,8 @@ type Gate struct {
 	state func() *fsm.View // state returns the state of this node, which contains the access tokens.
 	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
 	requestLimit *ratelimit.Buckets
-	logins       *logins
-	limits       limits
+	logins       *loginLimiter
+	limits       credentialLimits
 
 	denied *prometheus.CounterVec // denied counts denied requests by reason.
 	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
@@ -109,16 +109,16 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		return nil, err
 	}
 	g := &Gate{
-		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), uses: newUseTable(),
+		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: newUseTable(),
 		logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
 	}
 	if cfg.Freshness == nil {
-		g.cfg.Freshness = unreplicated{g}
+		g.cfg.Freshness = unreplicatedFreshness{g}
 	}
-	g.limits = newLimits(cfg.LeaseDuration)
+	g.limits = newCredentialLimits(cfg.LeaseDuration)
 	if n := cfg.RateLimit; n > 0 {
 		g.requestLimit = ratelimit.New(float64(n), rateBurst*n)
 	}
@@ -128,7 +128,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 // Admit authenticates the caller, and checks its rate limit and its role. skipRateLimit turns off the rate limit, but only
 // for requests that the rule allows without authentication. It is meant for health probes and metrics scrapers.
 func (g *Gate) Admit(r *http.Request, rule Rule, skipRateLimit bool) (Caller, error) {
-	remote := remoteOf(r)
+	remote := remoteHost(r)
 	if err := g.checkOrigin(r, remote); err != nil {
 		return Caller{}, err
 	}
@@ -151,7 +151,7 @@ func (g *Gate) Admit(r *http.Request, rule Rule, skipRateLimit bool) (Caller, er
 	return caller, g.checkRole(caller, rule)
 }
 
-func remoteOf(r *http.Request) string {
+func remoteHost(r *http.Request) string {
 	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
 		return host
 	}
@@ -221,8 +221,8 @@ var ErrSuspended = errors.New("suspended person")
 
 // DependsOnState reports whether a newer state could lift a denial, because the token was just created, extended or confirmed.
 func DependsOnState(err error) bool {
-	denied, is := errors.AsType[*deniedRequest](err)
-	return is && slices.Contains([]string{unknownToken, expiredToken, suspendedToken}, denied.reason)
+	denied, isDenied := errors.AsType[*deniedRequest](err)
+	return isDenied && slices.Contains([]string{unknownToken, expiredToken, suspendedToken}, denied.reason)
 }
 
 // Is implements the interface of errors.Is.

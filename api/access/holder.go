@@ -53,16 +53,16 @@ const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD
 // Holder is an authenticated caller of the remote signer.
 type Holder struct {
 	caller Caller
-	// named is the pod that the credential or the user name identifies. The pod's name or UID can be missing. named is nil
+	// namedPod is the pod that the credential or the user name identifies. The pod's name or UID can be missing. It is nil
 	// if the caller specified no pod.
-	named *fsmpb.Pod
-	gate  *Gate
-	state func() *fsm.View
+	namedPod *fsmpb.Pod
+	gate     *Gate
+	state    func() *fsm.View
 }
 
 // Authenticate identifies the caller and the pod that it names. It returns a [problem.Problem] if the caller is denied.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
-	remote := remoteOf(r)
+	remote := remoteHost(r)
 	user, _, basic := r.BasicAuth()
 	caller, err := h.gate.authenticateHolder(r, holderRule)
 	if err != nil {
@@ -84,18 +84,18 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	case own != nil && (own.UID != "" || user == ""):
 		named = &fsmpb.Pod{Namespace: own.Namespace, Name: own.Name, Uid: own.UID}
 	case !valid:
-		return Holder{}, h.gate.Deny(remote, "no-holder", challenge("", noPodText))
+		return Holder{}, h.gate.Deny(remote, "no-holder", challengeProblem("", noPodText))
 	}
-	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
+	return Holder{caller: caller, namedPod: named, gate: h.gate, state: h.state}, nil
 }
 
 // authenticateHolder identifies a caller of the remote signer. Besides the usual credentials, it accepts a token as the
 // password of HTTP Basic authentication.
 func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
 	if _, password, _ := r.BasicAuth(); password != "" {
-		return g.authenticateToken(r.Context(), password, remoteOf(r), rule)
+		return g.authenticateToken(r.Context(), password, remoteHost(r), rule)
 	}
-	return g.authenticate(r, remoteOf(r), rule)
+	return g.authenticate(r, remoteHost(r), rule)
 }
 
 // AdmitJoin authenticates the caller again before pod p joins a shared pool. A pod token gets a fresh review by Kubernetes,
@@ -113,17 +113,17 @@ func (h Holder) AdmitJoin(r *http.Request, p *fsmpb.Pod) (admitted bool, err err
 
 // RequirePod returns an error unless the caller has specified a pod.
 func (h Holder) RequirePod() error {
-	if h.named != nil {
+	if h.namedPod != nil {
 		return nil
 	}
 	if err := h.gate.checkRole(h.caller, holderRule); err != nil {
 		return err
 	}
-	return h.gate.Deny(h.caller.Remote, "no-holder", challenge("", noPodText))
+	return h.gate.Deny(h.caller.Remote, "no-holder", challengeProblem("", noPodText))
 }
 
 // IsTool reports whether the caller is a tool, which means that it has not specified a pod.
-func (h Holder) IsTool() bool { return h.named == nil }
+func (h Holder) IsTool() bool { return h.namedPod == nil }
 
 // Caller returns the authenticated caller.
 func (h Holder) Caller() Caller { return h.caller }
@@ -154,7 +154,7 @@ func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 // PodIn returns the pod for which the caller signs, and checks that the caller may use the pool. Unlike [Holder.Pod], it
 // accepts a pod that is joining a shared pool and is not in the state yet. The caller must give the full name of such a pod.
 func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
-	p := h.named
+	p := h.namedPod
 	switch {
 	case pool != "" && !h.caller.InPool(pool):
 		return nil, h.gate.DenyAccess(h.caller, "pool "+problem.Quote(pool))
@@ -164,7 +164,7 @@ func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 			err = fmt.Errorf("the pod has %w, and its full name is unknown: give --pod to signer-proxy", ErrNoHolder)
 		}
 		return p, err
-	case !h.caller.mayUse(p.GetNamespace(), p.GetName()):
+	case !h.caller.mayActForPod(p.GetNamespace(), p.GetName()):
 		return nil, h.gate.DenyAccess(h.caller, "pod "+p.FullName())
 	}
 	return p, nil
@@ -191,25 +191,25 @@ func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 // Named returns the caller's pod for use in failure reports. The result includes the pod's namespace and name only if the
 // caller has access to that pod. It is nil if the caller has not specified a pod.
 func (h Holder) Named() *fsmpb.Pod {
-	if h.named == nil {
+	if h.namedPod == nil {
 		return nil
 	}
 	if pods := h.pods(); len(pods) == 1 {
 		return pods[0]
 	}
-	return &fsmpb.Pod{Uid: h.named.GetUid()}
+	return &fsmpb.Pod{Uid: h.namedPod.GetUid()}
 }
 
 // pods returns the pods that match the UID or name that the caller has specified. It leaves out pods that the caller has no
 // access to.
 func (h Holder) pods() []*fsmpb.Pod {
-	pods := []*fsmpb.Pod{h.named}
-	namespace := h.named.GetNamespace()
-	name := h.named.GetName()
+	pods := []*fsmpb.Pod{h.namedPod}
+	namespace := h.namedPod.GetNamespace()
+	name := h.namedPod.GetName()
 	switch {
 	case name == "":
-		pods = h.state().RemotePods(h.named.GetUid())
-	case h.named.GetUid() == "":
+		pods = h.state().RemotePods(h.namedPod.GetUid())
+	case h.namedPod.GetUid() == "":
 		if a := h.state().Allocation(namespace, name); a != nil {
 			return []*fsmpb.Pod{a.GetPod()}
 		}
@@ -228,7 +228,7 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 		return pods[0], nil
 	}
 	return nil, fmt.Errorf("%w %s: give NAMESPACE/POD/UID as user name, or --namespace and --pod to signer-proxy",
-		ErrAmbiguous, h.named.GetUid())
+		ErrAmbiguous, h.namedPod.GetUid())
 }
 
 // PodFor returns the pod for which the caller signs with the given key. If several pods have the caller's UID, it chooses the
@@ -240,9 +240,9 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	}
 	k := h.state().Key(pubkey)
 	holder := k.GetHolder()
-	who := "the pod with UID " + problem.Quote(h.named.GetUid())
-	if h.named.GetUid() == "" {
-		who = "pod " + h.named.FullName()
+	who := "the pod with UID " + problem.Quote(h.namedPod.GetUid())
+	if h.namedPod.GetUid() == "" {
+		who = "pod " + h.namedPod.FullName()
 	}
 	switch {
 	case slices.ContainsFunc(pods, func(p *fsmpb.Pod) bool { return proto.Equal(p, holder) }):

@@ -42,17 +42,17 @@ const (
 	tooManyRequests = string(signerreason.TooManyRequests)
 )
 
-type limits struct {
+type credentialLimits struct {
 	memory           *ratelimit.Quota
 	reports, changes *ratelimit.Pods
 }
 
-func newLimits(lease time.Duration) limits {
+func newCredentialLimits(lease time.Duration) credentialLimits {
 	changes := float64(changesPerSecond)
 	if lease > 0 {
 		changes += changesPerLease / lease.Seconds()
 	}
-	return limits{
+	return credentialLimits{
 		memory:  ratelimit.NewQuota(CredentialMemory),
 		reports: ratelimit.NewPods(reportsPerSecond, reportsBurst, reportingPods),
 		changes: ratelimit.NewPods(changes, changesBurst, changingPods),

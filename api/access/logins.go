@@ -24,12 +24,12 @@ const (
 	verifiedFor = 10 * time.Minute
 )
 
-// logins limits the work that wrong tokens cause. It does not affect valid access tokens, because those are looked up before
+// loginLimiter limits the work that wrong tokens cause. It does not affect valid access tokens, because those are looked up before
 // any rate limit applies.
-type logins struct {
-	// wrong counts the tokens that were rejected without a request to Kubernetes, and reviews counts those that Kubernetes
+type loginLimiter struct {
+	// localRejections counts the tokens that were rejected without a request to Kubernetes, and reviews counts those that Kubernetes
 	// rejected. The two are counted separately, so that the cheap local rejections do not delay the token reviews of pods.
-	wrong, reviews failures
+	localRejections, failedReviews failureLimiter
 
 	// verified remembers valid pod tokens by their hash. Each token is exempt from the rate limits until the stored time.
 	// Otherwise a faulty caller could lock out the pods that share its address.
@@ -38,43 +38,43 @@ type logins struct {
 	verified map[uint64]time.Time
 }
 
-// failures counts wrong tokens for each address and in total.
-type failures struct {
+// failureLimiter counts wrong tokens for each address and in total.
+type failureLimiter struct {
 	addresses *ratelimit.Buckets
 	all       *ratelimit.Buckets // all has a single bucket, whose name is empty.
 }
 
-func newFailures() failures {
-	return failures{
+func newFailureLimiter() failureLimiter {
+	return failureLimiter{
 		addresses: ratelimit.New(failuresPerAddress, failuresBurst),
 		all:       ratelimit.New(failuresInTotal, failuresInTotalBurst),
 	}
 }
 
-// count records a failure. It returns how long the caller must wait, or 0 if no limit is exceeded.
-func (f failures) count(remote string) (wait time.Duration) {
+// record records a failure. It returns how long the caller must wait, or 0 if no limit is exceeded.
+func (f failureLimiter) record(remote string) (wait time.Duration) {
 	now := time.Now()
-	return max(f.addresses.Take(network(remote), now), f.all.Take("", now))
+	return max(f.addresses.Take(addressPrefix(remote), now), f.all.Take("", now))
 }
 
-// wait returns how long the caller must wait before another failure is tolerated. It records nothing.
-func (f failures) wait(remote string) time.Duration {
+// retryAfter returns how long the caller must wait before another failure is tolerated. It records nothing.
+func (f failureLimiter) retryAfter(remote string) time.Duration {
 	now := time.Now()
-	return max(f.addresses.Empty(network(remote), now), f.all.Empty("", now))
+	return max(f.addresses.Empty(addressPrefix(remote), now), f.all.Empty("", now))
 }
 
-func newLogins() *logins {
-	return &logins{wrong: newFailures(), reviews: newFailures(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
+func newLoginLimiter() *loginLimiter {
+	return &loginLimiter{localRejections: newFailureLimiter(), failedReviews: newFailureLimiter(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
 }
 
 // reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens, or 0 if it need not
 // wait. The limit for all addresses together is enforced only if this address has recently sent a token that Kubernetes
 // rejected.
-func (l *logins) reviewWait(remote, token string) time.Duration {
+func (l *loginLimiter) reviewWait(remote, token string) time.Duration {
 	now := time.Now()
-	wait := l.reviews.addresses.Empty(network(remote), now)
-	if l.reviews.addresses.Used(network(remote), now) {
-		wait = max(wait, l.reviews.all.Empty("", now))
+	wait := l.failedReviews.addresses.Empty(addressPrefix(remote), now)
+	if l.failedReviews.addresses.Used(addressPrefix(remote), now) {
+		wait = max(wait, l.failedReviews.all.Empty("", now))
 	}
 	if wait == 0 {
 		return 0
@@ -87,8 +87,8 @@ func (l *logins) reviewWait(remote, token string) time.Duration {
 	return wait
 }
 
-// remember exempts a valid pod token from the rate limits for a while.
-func (l *logins) remember(token string) {
+// rememberVerified exempts a valid pod token from the rate limits for a while.
+func (l *loginLimiter) rememberVerified(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := maphash.String(l.seed, token)
@@ -101,9 +101,9 @@ func (l *logins) remember(token string) {
 	l.verified[name] = time.Now().Add(verifiedFor)
 }
 
-// network returns the part of an address that its owner cannot change at will. That is a whole IPv4 address, but only the
+// addressPrefix returns the part of an address that its owner cannot change at will. That is a whole IPv4 address, but only the
 // /64 prefix of an IPv6 address, because one host can use all addresses with that prefix.
-func network(remote string) string {
+func addressPrefix(remote string) string {
 	address, err := netip.ParseAddr(remote)
 	if err != nil || address.Unmap().Is4() {
 		return remote

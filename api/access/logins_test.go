@@ -10,16 +10,16 @@ import (
 
 func TestLoginsAreBounded(t *testing.T) {
 	t.Parallel()
-	l := newLogins()
+	l := newLoginLimiter()
 	for i := range maxVerified + 1000 {
-		l.remember(strconv.Itoa(i))
+		l.rememberVerified(strconv.Itoa(i))
 		remote := fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255)
-		l.wrong.count(remote)
-		l.reviews.count(remote)
+		l.localRejections.record(remote)
+		l.failedReviews.record(remote)
 	}
 	require.Len(t, l.verified, maxVerified)
-	require.LessOrEqual(t, l.wrong.addresses.Len(), maxVerified)
-	require.LessOrEqual(t, l.reviews.addresses.Len(), maxVerified)
+	require.LessOrEqual(t, l.localRejections.addresses.Len(), maxVerified)
+	require.LessOrEqual(t, l.failedReviews.addresses.Len(), maxVerified)
 }
 
 func TestNetwork(t *testing.T) {
@@ -28,6 +28,6 @@ func TestNetwork(t *testing.T) {
 		"192.0.2.1": "192.0.2.1", "2001:db8::1": "2001:db8::/64", "2001:db8::ffff:1": "2001:db8::/64",
 		"2001:db8:0:1::1": "2001:db8:0:1::/64", "fe80::1%eth0": "fe80::/64", "::ffff:192.0.2.1": "::ffff:192.0.2.1", "": "", "pipe": "pipe",
 	} {
-		require.Equal(t, want, network(remote), remote)
+		require.Equal(t, want, addressPrefix(remote), remote)
 	}
 }

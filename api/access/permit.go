@@ -72,7 +72,7 @@ func (g *Gate) Permit(c Caller, o Object) error {
 	case o.Pool != "" && !c.HasPool(o.Pool):
 		return g.DenyAccess(c, "pool "+problem.Quote(o.Pool))
 	case o.Pool != "":
-	case !c.mayUse(o.Namespace, o.Pod):
+	case !c.mayActForPod(o.Namespace, o.Pod):
 		return g.DenyAccess(c, "pod "+o.Namespace+"/"+o.Pod)
 	case own == nil:
 	case o.UID != "" && own.UID != "" && o.UID != own.UID:

@@ -39,11 +39,11 @@ var notInUserName = regexp.MustCompile(`[^\pL\pM\pN\pP\pS ]|\x{212A}`)
 // name returns the user's email address or subject for logs and audit records. Admins copy it from there to suspend her. So it is
 // either exact, or has characters that no address can have.
 func (u User) name() string {
-	const most = 255
+	const limit = 255
 	escape := func(found string) string { return fmt.Sprintf("<%U>", []rune(found)[0]) }
 	name := notInUserName.ReplaceAllStringFunc(cmp.Or(u.Email, u.Subject), escape)
-	if len(name) > most {
-		return strings.ToValidUTF8(name[:most], "") + "…"
+	if len(name) > limit {
+		return strings.ToValidUTF8(name[:limit], "") + "…"
 	}
 	return name
 }

@@ -54,11 +54,11 @@ func ParsePodRules(entries []string, maxKeys int) (PodRules, error) {
 func parsePodRule(entry string, maxKeys int) (podRule, error) {
 	parts := strings.Split(entry, ":")
 	names, number, limited := strings.Cut(parts[0], "=")
-	namespace, account, both := strings.Cut(names, "/")
+	namespace, account, hasSlash := strings.Cut(names, "/")
 	r := podRule{namespace: namespace, account: account, keys: maxKeys}
 	badNamespace := namespace != anyName && !naming.IsLabel(namespace)
 	badAccount := account != anyName && !naming.IsSubdomain(account)
-	if !both || badNamespace || badAccount {
+	if !hasSlash || badNamespace || badAccount {
 		return r, fmt.Errorf("expected %s; * can only replace a whole name", podRuleSyntax)
 	}
 	if limited {

@@ -37,7 +37,7 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 			g.cfg.PodTokens.Refresh(ctx, token)
 			return g.callerOfPod(pod, remote)
 		}
-		if pod, presumed := g.presume(ctx, token, remote); presumed {
+		if pod, accepted := g.authenticateWithoutReview(ctx, token, remote); accepted {
 			return g.callerOfPod(pod, remote)
 		}
 	}
@@ -51,8 +51,8 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	pod, err := review(ctx, token)
 	switch {
 	case errors.Is(err, podtoken.ErrRefused):
-		g.logins.reviews.count(remote)
-		return Caller{}, g.Deny(remote, "pod-token", challenge(`, error="invalid_token"`, err.Error()))
+		g.logins.failedReviews.record(remote)
+		return Caller{}, g.Deny(remote, "pod-token", challengeProblem(`, error="invalid_token"`, err.Error()))
 	case err != nil && rule.RecallPods && ctx.Err() == nil:
 		if pod, known := g.cfg.PodTokens.Presume(token); known {
 			return g.callerOfPod(pod, remote)
@@ -63,24 +63,24 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 		p.Retry = 2 * time.Second
 		return Caller{}, g.Deny(remote, "kubernetes-unavailable", p)
 	}
-	g.logins.remember(token)
+	g.logins.rememberVerified(token)
 	return g.callerOfPod(pod, remote)
 }
 
-// dutyReviewWait is how long a request to the signer waits for Kubernetes to review a pod token. After that time, the node
+// signerReviewTimeout is how long a request to the signer waits for Kubernetes to review a pod token. After that time, the node
 // checks the token's signature itself.
-const dutyReviewWait = 300 * time.Millisecond
+const signerReviewTimeout = 300 * time.Millisecond
 
-// presume authenticates a pod while Kubernetes is unavailable, so that the pod can keep signing. It handles tokens that this
+// authenticateWithoutReview authenticates a pod while Kubernetes is unavailable, so that the pod can keep signing. It handles tokens that this
 // node has not cached, as after a failover or a token rotation. It starts a TokenReview, and verifies the token's signature
 // locally if Kubernetes does not answer in time. If presume returns false, the caller must use the result of a normal review.
-func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
+func (g *Gate) authenticateWithoutReview(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
 	if g.logins.reviewWait(remote, token) > 0 {
 		return podtoken.Pod{}, false
 	}
-	brief, cancel := context.WithTimeout(ctx, dutyReviewWait)
+	reviewCtx, cancel := context.WithTimeout(ctx, signerReviewTimeout)
 	defer cancel()
-	_, err := g.cfg.PodTokens.Review(brief, token)
+	_, err := g.cfg.PodTokens.Review(reviewCtx, token)
 	// Fall back to the signature check only if Kubernetes is unavailable. If ctx has ended, the review may have failed only
 	// because the client disconnected.
 	if !errors.Is(err, podtoken.ErrUnavailable) || ctx.Err() != nil {

@@ -32,7 +32,7 @@ func TestRenewedCertificateIsAnnouncedOnlyIfItsRenewalFails(t *testing.T) {
 			pkitest.Replace(t, path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
 			holder, err := g.cfg.Certificates.Lookup(c, time.Now())
 			require.NoError(t, err)
-			return func() { g.uses.callers.note(c, holder, time.Now()) }
+			return func() { g.uses.callers.recordUse(c, holder, time.Now()) }
 		}
 		afterDays := func(n int) []CallerCertificate {
 			<-time.After(time.Duration(n) * 24 * time.Hour)

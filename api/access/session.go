@@ -35,11 +35,11 @@ func (g *Gate) Cookies() *Cookies { return g.cookies }
 func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, error) {
 	token = strings.TrimSpace(token)
 	if token == "" {
-		token, _ = bearer(r)
+		token, _ = bearerToken(r)
 	}
 	s, given := sessionFor(r, token)
 	if !given {
-		return Caller{}, nil, g.Deny(remoteOf(r), "no-credentials", challenge("", "signing in needs an access token or a client certificate"))
+		return Caller{}, nil, g.Deny(remoteHost(r), "no-credentials", challengeProblem("", "signing in needs an access token or a client certificate"))
 	}
 	return g.beginSession(r, s)
 }
@@ -61,15 +61,15 @@ func sessionFor(r *http.Request, token string) (s session, given bool) {
 		return session{TokenHash: hash[:]}, true
 	}
 	if c := certificateOf(r); c != nil {
-		return session{Certificate: namesOf(c)}, true
+		return session{Certificate: certificateNamesOf(c)}, true
 	}
 	return session{}, false
 }
 
 func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, error) {
-	caller, expires, err := g.callerOfSession(r.Context(), s, remoteOf(r), Readers)
+	caller, expires, err := g.callerOfSession(r.Context(), s, remoteHost(r), Readers)
 	if err == nil {
-		caller.Remote = remoteOf(r)
+		caller.Remote = remoteHost(r)
 		err = g.checkRole(caller, Rule{Roles: Readers.Roles, People: true})
 	}
 	if err != nil {
@@ -143,7 +143,7 @@ func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, ru
 		return caller, expires, err
 	}
 	if !known {
-		return caller, expires, g.wrongToken(remote, "unknown-token", "unknown or revoked token")
+		return caller, expires, g.rejectInvalidToken(remote, "unknown-token", "unknown or revoked token")
 	}
 	return t.caller, t.expires, g.checkToken(t, remote, rule)
 }
@@ -156,19 +156,19 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 			problem.New(problem.Forbidden, "%s is suspended: ask %s", u.name(), cmp.Or(g.cfg.Contact, "an admin")))
 	}
 	if u.ResumeStamp < state.ResumeStamp(u.Address(), u.Subject) {
-		return Caller{}, g.Deny(remote, "ended-session", challenge(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
+		return Caller{}, g.Deny(remote, "ended-session", challengeProblem(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
-		g.addresses.note(u, failpoint.Now())
+		g.addresses.record(u, failpoint.Now())
 		return caller, nil
 	}
-	return Caller{}, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+u.name()))
+	return Caller{}, g.Deny(remote, "oidc", challengeProblem("", "no entry of --oidc-roles matches the user "+u.name()))
 }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even
 // to requests that another site triggers. They never add a bearer token, so requests with one need no check.
 func (g *Gate) checkOrigin(r *http.Request, remote string) error {
-	if _, given := bearer(r); given || g.origins.Check(r) == nil {
+	if _, given := bearerToken(r); given || g.origins.Check(r) == nil {
 		return nil
 	}
 	return g.Deny(remote, "cross-site",

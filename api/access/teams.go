@@ -57,7 +57,7 @@ func (u User) forSession(roles *UserRoles, v *fsm.View) User {
 	for cloud := range v.AllClouds() {
 		teams = append(teams, takeTeams(others, cloud)...)
 	}
-	kept := min(len(teams), u.roomForTeams())
+	kept := min(len(teams), u.maxTeams())
 	u.OmittedGroups = len(teams) - kept
 	u.Teams = slices.Concat(teams[:kept]...)
 	return u
@@ -75,7 +75,7 @@ func takeTeams(groups map[string]bool, cloud *fsmpb.LogicalCloud) (digests [][]b
 	return digests
 }
 
-func (u User) roomForTeams() int {
+func (u User) maxTeams() int {
 	used, err := json.Marshal(u)
 	if err != nil {
 		return 0

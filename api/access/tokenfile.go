@@ -35,7 +35,7 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 // The file may be readable by all users, because the hash of 32 random bytes reveals nothing. It must not be writable by
 // anyone but its owner.
 type Tokens struct {
-	file *watched[map[tokenHash]accessToken]
+	file *watchedFile[map[tokenHash]accessToken]
 }
 
 type tokenFile struct {
@@ -54,7 +54,7 @@ type tokenEntry struct {
 
 // OpenTokens reads the file; its errors wrap [ErrTokens].
 func OpenTokens(path string, log *slog.Logger) (*Tokens, error) {
-	file, err := watch("token file", path, log, parseTokens)
+	file, err := watchFile("token file", path, log, parseTokens)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTokens, err)
 	}
@@ -91,7 +91,7 @@ func decodeFile(data []byte, into any) error {
 	return nil
 }
 
-func parseTokens(data []byte) (none parsed[map[tokenHash]accessToken], _ error) {
+func parseTokens(data []byte) (none parsedFile[map[tokenHash]accessToken], _ error) {
 	var file tokenFile
 	if err := decodeFile(data, &file); err != nil {
 		return none, err
@@ -126,5 +126,5 @@ func parseTokens(data []byte) (none parsed[map[tokenHash]accessToken], _ error) 
 			Method: byTokenFile, Credential: tokenIDOf(key),
 		}}
 	}
-	return parsed[map[tokenHash]accessToken]{byHash, empty.describe(data, "tokens", "token")}, nil
+	return parsedFile[map[tokenHash]accessToken]{byHash, empty.describe(data, "tokens", "token")}, nil
 }

@@ -30,7 +30,7 @@ func SubjectOf(c *fsmpb.Caller) string {
 // have the same role and the same single kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil
 // UserRoles matches no user.
 type UserRoles struct {
-	file *watched[[]userEntry]
+	file *watchedFile[[]userEntry]
 }
 
 type userEntry struct {
@@ -82,14 +82,14 @@ func (e userEntry) combinedWith(later []userEntry, u User) userEntry {
 
 // OpenUserRoles reads the OIDC roles file at path, and reloads it when it changes.
 func OpenUserRoles(path string, log *slog.Logger) (*UserRoles, error) {
-	file, err := watch("OIDC roles file", path, log, parseUserRoles)
+	file, err := watchFile("OIDC roles file", path, log, parseUserRoles)
 	if err != nil {
 		return nil, fmt.Errorf("invalid OIDC roles file: %w", err)
 	}
 	return &UserRoles{file: file}, nil
 }
 
-func parseUserRoles(data []byte) (none parsed[[]userEntry], _ error) {
+func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 	var file struct {
 		Users []userEntry `json:"users"`
 	}
@@ -115,7 +115,7 @@ func parseUserRoles(data []byte) (none parsed[[]userEntry], _ error) {
 			return none, fmt.Errorf("%s: %w", entry(), limits)
 		}
 	}
-	return parsed[[]userEntry]{without(file.Users, empty), empty.describe(data, "users", "user")}, nil
+	return parsedFile[[]userEntry]{withoutIgnoredEntries(file.Users, empty), empty.describe(data, "users", "user")}, nil
 }
 
 func (r *UserRoles) entries() []userEntry {

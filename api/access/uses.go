@@ -68,24 +68,24 @@ func (u *useTable) add(use TokenUse) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	known := u.tokens[use.ID]
-	u.tokens[use.ID] = TokenUse{ID: use.ID, Last: later(use.Last, known.Last), ByValidator: later(use.ByValidator, known.ByValidator)}
+	u.tokens[use.ID] = TokenUse{ID: use.ID, Last: laterOf(use.Last, known.Last), ByValidator: laterOf(use.ByValidator, known.ByValidator)}
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}
 	return b
 }
 
-// useMatters reports whether requests with the token must be recorded for expiry warnings. A pod's unexpired token needs no
+// needsUseRecords reports whether requests with the token must be recorded for expiry warnings. A pod's unexpired token needs no
 // records, because it always counts as in use.
-func (t accessToken) useMatters(now time.Time) bool {
+func (t accessToken) needsUseRecords(now time.Time) bool {
 	return !t.expires.IsZero() && (t.caller.Role != RolePod || t.hasExpired(now))
 }
 
-func (u *useTable) noteToken(t accessToken, rule Rule, now time.Time) {
-	if !t.useMatters(now) {
+func (u *useTable) recordToken(t accessToken, rule Rule, now time.Time) {
+	if !t.needsUseRecords(now) {
 		return
 	}
 	use := TokenUse{ID: t.caller.Credential, Last: now}
@@ -95,12 +95,12 @@ func (u *useTable) noteToken(t accessToken, rule Rule, now time.Time) {
 	u.add(use)
 }
 
-func (u *useTable) noteCertificate(c *x509.Certificate, caller Caller, rule Rule, now time.Time) {
+func (u *useTable) recordCertificate(c *x509.Certificate, caller Caller, rule Rule, now time.Time) {
 	if !rule.isForValidator(caller) {
-		u.callers.note(c, caller, now)
+		u.callers.recordUse(c, caller, now)
 		return
 	}
-	if c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/noticeShare {
+	if c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/noticeDivisor {
 		return
 	}
 	u.mu.Lock()
@@ -114,12 +114,12 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	uses := Uses{Addresses: g.Addresses()}
 	for t := range g.accessTokens(view) {
-		if use, used := obsolete[t.caller.Credential]; used && t.useMatters(now) && t.isNeeded(use, later(now, t.notice())) {
+		if use, used := obsolete[t.caller.Credential]; used && t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())) {
 			uses.Tokens = append(uses.Tokens, use)
 			delete(obsolete, use.ID)
 		}
 	}
-	uses.Certificates = g.uses.forget(obsolete, now)
+	uses.Certificates = g.uses.prune(obsolete, now)
 	slices.SortFunc(uses.Tokens, func(a, b TokenUse) int { return b.Last.Compare(a.Last) })
 	slices.SortFunc(uses.Certificates, func(a, b CertificateUse) int { return a.Expires.Compare(b.Expires) })
 	uses.Tokens = uses.Tokens[:min(len(uses.Tokens), maxSharedUses)]
@@ -129,14 +129,14 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	return uses
 }
 
-// forget prunes the usage records. It deletes those of the tokens in the map obsolete, unless a token was used again after the
+// prune prunes the usage records. It deletes those of the tokens in the map obsolete, unless a token was used again after the
 // map was built. It also deletes those of certificates that validators have stopped sending. It returns the remaining
 // certificate records.
-func (u *useTable) forget(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
+func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	maps.DeleteFunc(u.tokens, func(id string, use TokenUse) bool { return use.Last.Equal(obsolete[id].Last) })
-	maps.DeleteFunc(u.certificates, func(_ string, use CertificateUse) bool { return now.Sub(use.Last) >= dutyGap })
+	maps.DeleteFunc(u.certificates, func(_ string, use CertificateUse) bool { return now.Sub(use.Last) >= maxValidatorRequestGap })
 	return slices.Collect(maps.Values(u.certificates))
 }
 

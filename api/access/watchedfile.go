@@ -12,30 +12,30 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-const maxWatched = 1 << 20
+const maxWatchedFileBytes = 1 << 20
 
-// watched is a configuration file that is reloaded when it changes. If it becomes invalid, the
+// watchedFile is a configuration file that is reloaded when it changes. If it becomes invalid, the
 // previous version stays in use, so that callers keep their access after an editing error. If it is
 // removed, its entries no longer apply.
-type watched[T any] struct {
-	load func() parsed[T]
+type watchedFile[T any] struct {
+	load func() parsedFile[T]
 }
 
-// parsed is the content of such a file.
-type parsed[T any] struct {
+// parsedFile is the content of such a file.
+type parsedFile[T any] struct {
 	entries T
 	ignored []IgnoredEntry
 }
 
-func (w *watched[T]) current() T { return w.load().entries }
+func (w *watchedFile[T]) current() T { return w.load().entries }
 
-func (w *watched[T]) ignored() []IgnoredEntry { return w.load().ignored }
+func (w *watchedFile[T]) ignored() []IgnoredEntry { return w.load().ignored }
 
-func watch[T any](what, path string, log *slog.Logger, parse func([]byte) (parsed[T], error)) (*watched[T], error) {
+func watchFile[T any](what, path string, log *slog.Logger, parse func([]byte) (parsedFile[T], error)) (*watchedFile[T], error) {
 	started := false
-	file, err := reload.Watch(what+" "+path, log, func(files *reload.Files) (parsed[T], error) {
+	file, err := reload.Watch(what+" "+path, log, func(files *reload.Files) (parsedFile[T], error) {
 		files.Add(path)
-		value, err := readWatched(path, parse)
+		value, err := readWatchedFile(path, parse)
 		for i, e := range value.ignored {
 			value.ignored[i].File = path
 			if log != nil {
@@ -54,10 +54,10 @@ func watch[T any](what, path string, log *slog.Logger, parse func([]byte) (parse
 		return nil, err
 	}
 	started = true
-	return &watched[T]{load: file.Current}, nil
+	return &watchedFile[T]{load: file.Current}, nil
 }
 
-func readWatched[T any](path string, parse func([]byte) (T, error)) (value T, err error) {
+func readWatchedFile[T any](path string, parse func([]byte) (T, error)) (value T, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return value, err
@@ -70,12 +70,12 @@ func readWatched[T any](path string, parse func([]byte) (T, error)) (value T, er
 	if info.Mode().Perm()&0o022 != 0 {
 		return value, fmt.Errorf("%s: mode %o allows others to write: run chmod go-w", path, info.Mode().Perm())
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxWatched+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxWatchedFileBytes+1))
 	if err != nil {
 		return value, err
 	}
-	if len(data) > maxWatched {
-		return value, fmt.Errorf("%s: larger than %d bytes", path, maxWatched)
+	if len(data) > maxWatchedFileBytes {
+		return value, fmt.Errorf("%s: larger than %d bytes", path, maxWatchedFileBytes)
 	}
 	data, err = textfile.Document(data)
 	if err == nil {

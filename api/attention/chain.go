@@ -6,12 +6,12 @@ import "github.com/keysteward/keysteward/api/wire"
 var (
 	ValidatorSlashed = declare(Kind{
 		code: "validator-slashed", severity: critical, area: wire.AreaKeys,
-		alert: "KeystewardValidatorSlashed", runbook: byAlert,
+		alert: "KeystewardValidatorSlashed", runbook: remedyTable,
 		when: "a block has slashed a validator; until 24 hours after its key is retired",
 	})
 	BeaconNode = declare(Kind{
 		code: "beacon-node", severity: warning, area: wire.AreaKeys,
-		alert: "KeystewardBeaconNodeDown", runbook: byAlert,
+		alert: "KeystewardBeaconNodeDown", runbook: remedyTable,
 		when:  "the leader has been unable to use one of its beacon nodes for 30 seconds; for 15 minutes if it is syncing",
 		notes: []string{"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes)."},
 	})
@@ -66,7 +66,7 @@ var (
 	})
 	ChainNotFinalizing = declare(Kind{
 		code: "chain-not-finalizing", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "the finalized epoch is more than five epochs old",
 	})
 	ChainWithoutBlocks = declare(Kind{
@@ -102,7 +102,7 @@ var (
 	})
 	DutiesUnknown = declare(Kind{
 		code: "duties-unknown", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when:  "for an epoch, a usable beacon node has not answered about duties, or the chain has had too few votes to end a quarantine",
 		notes: []string{"It is also listed after two epochs without an answer about forks, finality or queued deposits."},
 	})

@@ -82,7 +82,7 @@ var (
 	})
 	MemberLagging = declare(Kind{
 		code: "member-lagging", severity: warning, area: wire.AreaCluster,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "for 30 seconds, a member has lacked over 1,000 log entries, or has applied none while others do",
 	})
 	MemberSealed = declare(Kind{
@@ -103,7 +103,7 @@ var (
 	})
 	MemberCheck = declare(Kind{
 		code: "member-check", severity: warning, area: wire.AreaCluster,
-		alert: "KeystewardNotReady", runbook: byAlert,
+		alert: "KeystewardNotReady", runbook: remedyTable,
 		when: "a line of a member's `/readyz` that has no item of its own has failed for 30 seconds",
 	})
 	CertificateExpiring = declare(Kind{
@@ -113,7 +113,7 @@ var (
 	})
 	EntryIgnored = declare(Kind{
 		code: "entry-ignored", severity: warning, area: wire.AreaCluster,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "an entry in the node's file of tokens, certificates or OIDC roles is ignored, " +
 			"because it has an [empty field](../reference/input-files.md#empty-values)",
 	})
@@ -130,12 +130,12 @@ var (
 	})
 	BackupFailing = declare(Kind{
 		code: "backup-failing", severity: warning, area: wire.AreaCluster,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "the last scheduled backup failed",
 	})
 	ConfirmationDiffers = declare(Kind{
 		code: "confirmation-differs", severity: warning, area: wire.AreaCluster,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "members have had different settings for confirming attestations for 5 minutes",
 	})
 )

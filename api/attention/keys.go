@@ -11,12 +11,12 @@ var (
 	})
 	RetiredKeyDeposited = declare(Kind{
 		code: "retired-key-deposited", severity: critical, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "an [offered key](../validators/pools.md#a-customer) got a deposit after it was retired",
 	})
 	KeysWithoutPool = declare(Kind{
 		code: "keys-without-pool", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "adopted keys [wait for a pool](restores.md#offered-and-adopted-keys)",
 	})
 	ExitRefused = declare(Kind{
@@ -37,17 +37,17 @@ var (
 	})
 	KeystoresAllowed = declare(Kind{
 		code: "keystores-allowed", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "a pool's [ban on keystores](../validators/pools.md#keep-secrets-in-the-cluster) was lifted within the last day",
 	})
 	AccessSpansPools = declare(Kind{
 		code: "access-spans-pools", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and reaches several",
 	})
 	PodWaiting = declare(Kind{
 		code: "pod-waiting", severity: warning, area: wire.AreaKeys,
-		alert: "KeystewardPodsWait", runbook: byAlert,
+		alert: "KeystewardPodsWait", runbook: remedyTable,
 		when: "a request for keys is an hour old",
 	})
 	QuarantineUnproven = declare(Kind{
@@ -57,7 +57,7 @@ var (
 	})
 	KeysUnconfirmed = declare(Kind{
 		code: "keys-unconfirmed", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "imported or adopted keys wait for an operator confirmation",
 	})
 )

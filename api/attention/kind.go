@@ -27,23 +27,23 @@ const (
 	// generalAlert fires for every code that belongs to no other alert of the Helm chart.
 	generalAlert = "KeystewardNeedsAttention"
 	noAlert      = ""
-	// byAlert is the runbook's table of short remedies. A kind that names it needs a row there.
-	byAlert = "by-alert"
+	// remedyTable is the runbook's table of short remedies. A kind that names it needs a row there.
+	remedyTable = "by-alert"
 )
 
-var all []*Kind
+var allKinds []*Kind
 
 func declare(k Kind) *Kind {
-	all = append(all, &k)
+	allKinds = append(allKinds, &k)
 	return &k
 }
 
 // All returns every kind.
-func All() []*Kind { return slices.Clone(all) }
+func All() []*Kind { return slices.Clone(allKinds) }
 
 // Of returns the kind of an item. It returns nil for an unknown code, such as one of a newer server.
 func Of(item wire.AttentionItem) *Kind {
-	for _, k := range all {
+	for _, k := range allKinds {
 		if k.code == item.Code {
 			return k
 		}

@@ -16,13 +16,13 @@ var (
 	})
 	SignatureRefused = declare(Kind{
 		code: "signature-refused", severity: critical, area: wire.AreaKeys,
-		alert: "KeystewardTwoValidators", runbook: byAlert,
+		alert: "KeystewardTwoValidators", runbook: remedyTable,
 		when:  "a pod asks for a slashable signature, or for over a minute with a key that it does not hold",
 		notes: []string{"The item ends 15 minutes after the pod's last request."},
 	})
 	SigningFailed = declare(Kind{
 		code: "signing-failed", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "the signer [refuses](#refused-signing-requests) a pod's requests for one of the reasons below",
 		notes: []string{
 			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
@@ -93,7 +93,7 @@ var (
 	})
 	SettingRefused = declare(Kind{
 		code: "setting-refused", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: remedyTable,
 		when: "for a minute, a pod's validator client has refused another " +
 			"[setting of its pool](../validators/shared-pools.md#what-the-proxy-does), or the removal of one",
 	})

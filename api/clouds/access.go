@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// whatProjectsShare tells the authorization check that a route concerns logical clouds, but no particular project. Such a
+// sharedByProjects tells the authorization check that a route concerns logical clouds, but no particular project. Such a
 // route either reads objects that all projects share, or filters its result down to the caller's projects.
-func whatProjectsShare(*httpserver.Call) (access.Object, error) {
+func sharedByProjects(*httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true}, nil
 }
 
@@ -32,7 +32,7 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	if err != nil {
 		return access.Object{}, err
 	}
-	name := metadataIn(body.Object("metadata")).GetName()
+	name := readMetadata(body.Object("metadata")).GetName()
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
@@ -60,7 +60,7 @@ func ownerOnly(c *httpserver.Call) *access.User {
 
 // kubeconfigOfPerson restricts a person to the users that name her. The refusal does not say whether the cloud exists.
 func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
-	names, err := pathNames(c, ofCloud...)
+	names, err := pathNames(c, cloudParams...)
 	if err != nil {
 		return access.Object{}, err
 	}

@@ -26,10 +26,10 @@ func adminCloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 	return w
 }
 
-// notAtLevel0 wraps a handler so that it refuses admin clouds (EMCO's level 0), because they have no credentials.
-func notAtLevel0(handle handler) handler {
+// refuseAdminClouds wraps a handler so that it refuses admin clouds (EMCO's level 0), because they have no credentials.
+func refuseAdminClouds(handle handler) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
-		k, err := cloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)
+		k, err := findCloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)
 		switch {
 		case err != nil:
 			return httpserver.Answer{}, err
@@ -37,6 +37,6 @@ func notAtLevel0(handle handler) handler {
 			return handle(c)
 		}
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"logical cloud %s/%s has level 0 and thus no user and no kubeconfig: use a cloud of level 1", k.GetProject(), nameOf(k))
+			"logical cloud %s/%s has level 0 and thus no user and no kubeconfig: use a cloud of level 1", k.GetProject(), metadataName(k))
 	}
 }

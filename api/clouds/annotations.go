@@ -22,8 +22,8 @@ const (
 	maxAnnotationBytes = 64 << 10
 )
 
-// annotations reads the annotations of a cloud's namespace.
-func annotations(o *jsonbody.Object) map[string]string {
+// readAnnotations reads the annotations of a cloud's namespace.
+func readAnnotations(o *jsonbody.Object) map[string]string {
 	inner := o.Object("annotations")
 	all := inner.TextMap()
 	size := 0

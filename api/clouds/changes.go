@@ -29,7 +29,7 @@ func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 		plannedAt[reference] = row.GetProvider() + "/" + row.GetCluster()
 	}
 	for r := range v.ClusterReferences(project, name) {
-		wantedAt[nameOf(r)] = r.GetProvider() + "/" + r.GetCluster()
+		wantedAt[metadataName(r)] = r.GetProvider() + "/" + r.GetCluster()
 	}
 	var restored []wire.CloudChange
 	if k.GetDisputed() != nil {
@@ -37,10 +37,10 @@ func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	}
 	return slices.Concat(
 		restored,
-		compare("reference", plannedAt, wantedAt, equal),
-		compare("permission", byName(slices.Values(plan.GetPermissions()), nameOf), byName(v.UserPermissions(project, name), nameOf),
+		diffEntries("reference", plannedAt, wantedAt, equalStrings),
+		diffEntries("permission", byName(slices.Values(plan.GetPermissions()), metadataName), byName(v.UserPermissions(project, name), metadataName),
 			equalMessages),
-		compare("quota", byName(slices.Values(plan.GetQuotas()), nameOf), byName(v.ClusterQuotas(project, name), nameOf), equalMessages),
+		diffEntries("quota", byName(slices.Values(plan.GetQuotas()), metadataName), byName(v.ClusterQuotas(project, name), metadataName), equalMessages),
 		changedSettings(fsm.PlannedSettings(k), fsm.WantedSettings(k)),
 	)
 }
@@ -56,14 +56,14 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 		return byName(slices.Values(s.GetClusterRoles()), (*fsmpb.ClusterRoleGrant).GetName)
 	}
 	list := slices.Concat(
-		compare("user", users(planned), users(wanted), func(_, _ *fsmpb.CloudUser) bool { return true }),
-		compare("identity", identitiesIn(planned), identitiesIn(wanted), equalMessages),
-		compare("group", groups(planned), groups(wanted), equal),
-		compare("cluster-role", roles(planned), roles(wanted), equalMessages),
-		compare("label", planned.GetLabels(), wanted.GetLabels(), equal),
-		compare("annotation", planned.GetAnnotations(), wanted.GetAnnotations(), equal),
-		compare("default-request", planned.GetDefaultRequests(), wanted.GetDefaultRequests(), equal),
-		compare("default-limit", planned.GetDefaultLimits(), wanted.GetDefaultLimits(), equal),
+		diffEntries("user", users(planned), users(wanted), func(_, _ *fsmpb.CloudUser) bool { return true }),
+		diffEntries("identity", identitiesIn(planned), identitiesIn(wanted), equalMessages),
+		diffEntries("group", groups(planned), groups(wanted), equalStrings),
+		diffEntries("cluster-role", roles(planned), roles(wanted), equalMessages),
+		diffEntries("label", planned.GetLabels(), wanted.GetLabels(), equalStrings),
+		diffEntries("annotation", planned.GetAnnotations(), wanted.GetAnnotations(), equalStrings),
+		diffEntries("default-request", planned.GetDefaultRequests(), wanted.GetDefaultRequests(), equalStrings),
+		diffEntries("default-limit", planned.GetDefaultLimits(), wanted.GetDefaultLimits(), equalStrings),
 	)
 	if planned.GetExpirationSeconds() != wanted.GetExpirationSeconds() {
 		list = append(list, wire.CloudChange{Kind: "expiration", Change: "changed"})
@@ -74,11 +74,11 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 	return list
 }
 
-// compare lists the entries that were removed, added or changed between planned and wanted. The removals come first.
-func compare[T any](kind string, planned, wanted map[string]T, same func(T, T) bool) []wire.CloudChange {
+// diffEntries lists the entries that were removed, added or changed between planned and wanted. The removals come first.
+func diffEntries[T any](kind string, planned, wanted map[string]T, same func(T, T) bool) []wire.CloudChange {
 	var list []wire.CloudChange
 	for _, name := range slices.Sorted(maps.Keys(planned)) {
-		if _, stays := wanted[name]; !stays {
+		if _, isWanted := wanted[name]; !isWanted {
 			list = append(list, wire.CloudChange{Kind: kind, Name: name, Change: "removed"})
 		}
 	}
@@ -101,8 +101,8 @@ func byName[T any](all iter.Seq[T], name func(T) string) map[string]T {
 	return m
 }
 
-func nameOf[P described](o P) string { return o.GetMetadata().GetName() }
+func metadataName[P hasMetadata](o P) string { return o.GetMetadata().GetName() }
 
-func equal(a, b string) bool { return a == b }
+func equalStrings(a, b string) bool { return a == b }
 
 func equalMessages[T proto.Message](a, b T) bool { return proto.Equal(a, b) }

@@ -55,7 +55,7 @@ type liveClusters interface {
 
 var _ liveClusters = (*controller.Controller)(nil)
 
-func (s *Service) live() (liveClusters, error) {
+func (s *Service) liveClusters() (liveClusters, error) {
 	live, ok := s.clusters.(liveClusters)
 	if !ok {
 		return nil, problem.New(problem.NotFound, "this server does not support the operation")
@@ -71,21 +71,21 @@ const (
 	maxLabels     = 64
 )
 
-var clouds = objects[*fsmpb.LogicalCloud, wire.LogicalCloud]{
-	what: "logical cloud", above: []string{projectParam}, own: cloudParam, guarded: true, awaitsTermination: true,
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.LogicalCloud] { return v.Clouds(above[0]) },
-	one: func(v *fsm.View, above []string, name string) *fsmpb.LogicalCloud { return v.Cloud(above[0], name) },
-	of:  (*fsmpb.Object).GetCloud,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: above[0], Metadata: m}}}
+var clouds = objectHandlers[*fsmpb.LogicalCloud, wire.LogicalCloud]{
+	kindName: "logical cloud", parentParams: []string{projectParam}, nameParam: cloudParam, guarded: true, awaitsTermination: true,
+	all:        func(v *fsm.View, parents []string) iter.Seq[*fsmpb.LogicalCloud] { return v.Clouds(parents[0]) },
+	one:        func(v *fsm.View, parents []string, name string) *fsmpb.LogicalCloud { return v.Cloud(parents[0], name) },
+	fromObject: (*fsmpb.Object).GetCloud,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: parents[0], Metadata: m}}}
 	},
-	spec: readCloud,
+	readSpec: readCloud,
 	show: func(_ *httpserver.Call, k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		w := cloudOf(k)
 		w.Status = wire.LogicalCloudSummary{State: cloudState(k), Generation: httpserver.Int(k.GetGeneration())}
 		return w
 	},
-	echo: cloudOf,
+	showStored: cloudOf,
 }
 
 func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
@@ -137,8 +137,8 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	readMembers(spec, k)
 	k.Identities = readIdentities(c, spec, k)
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
-	k.Labels = labels(spec, stored)
-	k.Annotations = annotations(spec)
+	k.Labels = readLabels(spec, stored)
+	k.Annotations = readAnnotations(spec)
 	// A client that does not know the field must not end the namespace's protection.
 	if stored == nil {
 		spec.RefuseEmpty("keepNamespace", "the namespace would be deleted with the cloud")

@@ -70,7 +70,7 @@ func readParts(parts *multipart.Reader) (form clusterForm, err error) {
 			break
 		}
 		if err != nil {
-			return form, brokenForm(err)
+			return form, invalidFormError(err)
 		}
 		switch name := part.FormName(); {
 		case name == "metadata" && metadata == nil:
@@ -109,15 +109,15 @@ func metadataPart(text []byte) (*jsonbody.Object, error) {
 }
 
 // readPart reads a part of limited size. An empty part yields an empty slice, because nil stands for a missing part.
-func readPart(part io.Reader, name string, most int64) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(part, most+1))
+func readPart(part io.Reader, name string, maxLength int64) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(part, maxLength+1))
 	switch {
 	case err != nil:
 		clear(data)
-		return nil, brokenForm(err)
-	case int64(len(data)) > most:
+		return nil, invalidFormError(err)
+	case int64(len(data)) > maxLength:
 		clear(data)
-		p := problem.New(problem.BodyTooLarge, "%s is larger than %d bytes", name, most)
+		p := problem.New(problem.BodyTooLarge, "%s is larger than %d bytes", name, maxLength)
 		p.Field = name
 		return nil, p
 	case data == nil:
@@ -126,7 +126,7 @@ func readPart(part io.Reader, name string, most int64) ([]byte, error) {
 	return data, nil
 }
 
-func brokenForm(err error) error {
+func invalidFormError(err error) error {
 	var tooLarge *http.MaxBytesError
 	if errors.As(err, &tooLarge) {
 		return problem.New(problem.BodyTooLarge, "the body is larger than %d bytes", tooLarge.Limit)

@@ -12,37 +12,37 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ofCluster lists the path parameters that identify a Kubernetes cluster.
-var ofCluster = []string{providerParam, clusterParam}
+// clusterParams lists the path parameters that identify a Kubernetes cluster.
+var clusterParams = []string{providerParam, clusterParam}
 
-var clusterLabels = objects[*fsmpb.ClusterLabel, wire.ClusterLabel]{
-	what: "cluster label", above: ofCluster, own: "label",
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterLabel] {
-		return v.ClusterLabels(above[0], above[1])
+var clusterLabels = objectHandlers[*fsmpb.ClusterLabel, wire.ClusterLabel]{
+	kindName: "cluster label", parentParams: clusterParams, nameParam: "label",
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.ClusterLabel] {
+		return v.ClusterLabels(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterLabel {
-		return v.ClusterLabel(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.ClusterLabel {
+		return v.ClusterLabel(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetClusterLabel,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
+	fromObject: (*fsmpb.Object).GetClusterLabel,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{
-			Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: above[0], Cluster: above[1], Metadata: m}},
+			Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: parents[0], Cluster: parents[1], Metadata: m}},
 		}
 	},
 	putCreates: true,
-	metadata: func(body *jsonbody.Object) *fsmpb.Metadata {
+	readMetadata: func(body *jsonbody.Object) *fsmpb.Metadata {
 		body.Object("metadata") // emcoctl sends empty metadata, which is ignored.
 		name := body.Text("clusterLabel", "label-name")
 		checkName(body, "clusterLabel", name)
 		return &fsmpb.Metadata{Name: name}
 	},
-	spec: noSpec[*fsmpb.ClusterLabel],
-	show: func(_ *httpserver.Call, l *fsmpb.ClusterLabel) wire.ClusterLabel { return clusterLabelOf(l) },
-	echo: clusterLabelOf,
+	readSpec:   noSpec[*fsmpb.ClusterLabel],
+	show:       func(_ *httpserver.Call, l *fsmpb.ClusterLabel) wire.ClusterLabel { return clusterLabelOf(l) },
+	showStored: clusterLabelOf,
 }
 
 func clusterLabelOf(l *fsmpb.ClusterLabel) wire.ClusterLabel {
-	return wire.ClusterLabel{ClusterLabel: nameOf(l)}
+	return wire.ClusterLabel{ClusterLabel: metadataName(l)}
 }
 
 // listClusters lists the Kubernetes clusters of a provider. With the parameter "label" it returns only the names of the
@@ -52,7 +52,7 @@ func listClusters(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	list, err := kubernetesClusters.shown(c)
+	list, err := kubernetesClusters.listShown(c)
 	provider := c.Param(providerParam)
 	if label := c.Query.Get("label"); label != "" {
 		names := []string{}
@@ -75,27 +75,27 @@ func listClusters(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(list), err
 }
 
-var clusterKeyValues = objects[*fsmpb.ClusterKeyValues, wire.KeyValues]{
-	what: "key-values", above: ofCluster, own: "keyValuesName",
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterKeyValues] {
-		return v.AllClusterKeyValues(above[0], above[1])
+var clusterKeyValues = objectHandlers[*fsmpb.ClusterKeyValues, wire.KeyValues]{
+	kindName: "key-values", parentParams: clusterParams, nameParam: "keyValuesName",
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.ClusterKeyValues] {
+		return v.AllClusterKeyValues(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterKeyValues {
-		return v.ClusterKeyValues(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.ClusterKeyValues {
+		return v.ClusterKeyValues(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetClusterKeyValues,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
+	fromObject: (*fsmpb.Object).GetClusterKeyValues,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{
-			Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: above[0], Cluster: above[1], Metadata: m}},
+			Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: parents[0], Cluster: parents[1], Metadata: m}},
 		}
 	},
-	spec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.ClusterKeyValues) error {
+	readSpec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.ClusterKeyValues) error {
 		spec := body.Object("spec")
 		kv.Pairs = spec.Objects("kv")
 		return spec.Finish(true)
 	},
-	show: func(_ *httpserver.Call, kv *fsmpb.ClusterKeyValues) wire.KeyValues { return keyValuesOf(kv) },
-	echo: keyValuesOf[*fsmpb.ClusterKeyValues],
+	show:       func(_ *httpserver.Call, kv *fsmpb.ClusterKeyValues) wire.KeyValues { return keyValuesOf(kv) },
+	showStored: keyValuesOf[*fsmpb.ClusterKeyValues],
 }
 
 // getClusterKeyValues returns key-value pairs of a cluster. With the parameter "key" it returns only the first value of

@@ -18,17 +18,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluster]{
-	what: "Kubernetes cluster", above: []string{providerParam}, own: clusterParam,
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.KubernetesCluster] {
-		return v.KubernetesClusters(above[0])
+var kubernetesClusters = objectHandlers[*fsmpb.KubernetesCluster, wire.KubernetesCluster]{
+	kindName: "Kubernetes cluster", parentParams: []string{providerParam}, nameParam: clusterParam,
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.KubernetesCluster] {
+		return v.KubernetesClusters(parents[0])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.KubernetesCluster {
-		return v.KubernetesCluster(above[0], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.KubernetesCluster {
+		return v.KubernetesCluster(parents[0], name)
 	},
-	of: (*fsmpb.Object).GetCluster,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: above[0], Metadata: m}}}
+	fromObject: (*fsmpb.Object).GetCluster,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: parents[0], Metadata: m}}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 		// Callers with restricted access, for example to certain projects, see only the metadata. They need the Kubernetes
@@ -40,7 +40,7 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 		w.Status.Created = httpserver.Time(c.View.RegisteredAt(k.GetProvider(), k.GetMetadata().GetName()))
 		return w
 	},
-	echo: kubernetesClusterOf,
+	showStored: kubernetesClusterOf,
 }
 
 // kubernetesClusterOf converts a cluster for the API, without its kubeconfig.
@@ -107,7 +107,7 @@ func (s *Service) checkCluster(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 func (s *Service) moveClouds(c *httpserver.Call) (httpserver.Answer, error) {
-	live, err := s.live()
+	live, err := s.liveClusters()
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -118,17 +118,17 @@ func (s *Service) moveClouds(c *httpserver.Call) (httpserver.Answer, error) {
 
 // answerCheck runs a check of the Kubernetes cluster in the path, and answers with its report.
 func answerCheck(c *httpserver.Call, check func(context.Context, string, string) controller.Report) (httpserver.Answer, error) {
-	above, name, err := kubernetesClusters.names(c, true)
+	parents, name, err := kubernetesClusters.namesInPath(c, true)
 	if err == nil {
 		err = c.Barrier()
 	}
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if c.Node().View().KubernetesCluster(above[0], name) == nil {
+	if c.Node().View().KubernetesCluster(parents[0], name) == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "Kubernetes cluster %s does not exist", name)
 	}
-	r := check(c.Context(), above[0], name)
+	r := check(c.Context(), parents[0], name)
 	// If this node lost its leadership meanwhile, the caller must ask the next leader instead of blaming the Kubernetes cluster.
 	if len(r.Problems) > 0 {
 		if err := c.Barrier(); err != nil {
@@ -160,7 +160,7 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 		return httpserver.Answer{}, err
 	}
 	defer clear(form.file)
-	o, err := kubernetesClusters.described(c, form.metadata, replace)
+	o, err := kubernetesClusters.objectFromRequest(c, form.metadata, replace)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -184,7 +184,7 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return kubernetesClusters.kept(kept, replace), nil
+	return kubernetesClusters.answerStored(kept, replace), nil
 }
 
 // badKubeconfig converts a kubeconfig error to a problem for the caller. The problem does not quote any secrets.

@@ -11,20 +11,20 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// controllers returns the handlers for a collection of EMCO controllers. EMCO's setup files begin by registering such
+// controllerHandlers returns the handlers for a collection of EMCO controllers. EMCO's setup files begin by registering such
 // controllers. Keysteward stores them but never connects to them.
-func controllers(collection string) objects[*fsmpb.Controller, wire.Controller] {
-	return objects[*fsmpb.Controller, wire.Controller]{
-		what: "controller", own: "controller", putCreates: true,
-		all: func(v *fsm.View, _ []string) iter.Seq[*fsmpb.Controller] { return v.Controllers(collection) },
-		one: func(v *fsm.View, _ []string, name string) *fsmpb.Controller { return v.Controller(collection, name) },
-		of:  (*fsmpb.Object).GetController,
-		row: func(_ []string, m *fsmpb.Metadata) *fsmpb.Object {
+func controllerHandlers(collection string) objectHandlers[*fsmpb.Controller, wire.Controller] {
+	return objectHandlers[*fsmpb.Controller, wire.Controller]{
+		kindName: "controller", nameParam: "controller", putCreates: true,
+		all:        func(v *fsm.View, _ []string) iter.Seq[*fsmpb.Controller] { return v.Controllers(collection) },
+		one:        func(v *fsm.View, _ []string, name string) *fsmpb.Controller { return v.Controller(collection, name) },
+		fromObject: (*fsmpb.Object).GetController,
+		newObject: func(_ []string, m *fsmpb.Metadata) *fsmpb.Object {
 			return &fsmpb.Object{Kind: &fsmpb.Object_Controller{Controller: &fsmpb.Controller{Collection: collection, Metadata: m}}}
 		},
-		spec: readController,
-		show: func(_ *httpserver.Call, k *fsmpb.Controller) wire.Controller { return controllerOf(k) },
-		echo: controllerOf,
+		readSpec:   readController,
+		show:       func(_ *httpserver.Call, k *fsmpb.Controller) wire.Controller { return controllerOf(k) },
+		showStored: controllerOf,
 	}
 }
 

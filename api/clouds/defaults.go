@@ -48,14 +48,14 @@ func readQuantity(o *jsonbody.Object, name, text string) resource.Quantity {
 	amount, err := resource.ParseQuantity(text)
 	switch {
 	case err != nil:
-		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as %s", problem.Quote(text), examplesOf(name))
+		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as %s", problem.Quote(text), exampleQuantities(name))
 	case amount.Sign() < 0:
 		o.Fail(problem.QuoteName(name), "%s is negative", problem.Quote(text))
 	}
 	return amount
 }
 
-func examplesOf(name string) string {
+func exampleQuantities(name string) string {
 	if strings.HasSuffix(name, "cpu") {
 		return "500m or 4"
 	}
@@ -68,7 +68,7 @@ func amountRemarks(k *fsmpb.LogicalCloud) []string {
 	list := wire.AmountWarnings("defaultRequests", s.GetDefaultRequests())
 	list = append(list, wire.AmountWarnings("defaultLimits", s.GetDefaultLimits())...)
 	for _, q := range k.GetPlan().GetQuotas() {
-		list = append(list, wire.AmountWarnings("quota "+nameOf(q), q.GetHard())...)
+		list = append(list, wire.AmountWarnings("quota "+metadataName(q), q.GetHard())...)
 	}
 	return list
 }
@@ -87,21 +87,21 @@ func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	for _, q := range k.GetPlan().GetQuotas() {
 		var missing []string
 		for _, name := range []string{"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"} {
-			of := name[strings.Index(name, ".")+1:]
-			value := s.GetDefaultLimits()[of]
-			if request, ok := s.GetDefaultRequests()[of]; ok && !strings.HasPrefix(name, "limits.") {
+			resourceName := name[strings.Index(name, ".")+1:]
+			value := s.GetDefaultLimits()[resourceName]
+			if request, ok := s.GetDefaultRequests()[resourceName]; ok && !strings.HasPrefix(name, "limits.") {
 				value = request
 			}
 			switch hard, limited := q.GetHard()[name]; {
 			case limited && value == "":
 				missing = append(missing, name)
 			case exceeds(value, hard):
-				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s", nameOf(q), value, name, hard))
+				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s", metadataName(q), value, name, hard))
 			}
 		}
 		if len(missing) > 0 {
 			list = append(list, fmt.Sprintf("quota %s rejects pods that do not state %s, unless the namespace has a LimitRange: "+
-				"give the cloud defaultLimits or defaultRequests (--default-limits, --default-requests)", nameOf(q), strings.Join(missing, ", ")))
+				"give the cloud defaultLimits or defaultRequests (--default-limits, --default-requests)", metadataName(q), strings.Join(missing, ", ")))
 		}
 	}
 	return list

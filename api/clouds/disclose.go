@@ -40,7 +40,7 @@ func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, g
 		}
 	}
 	if !want.discloses {
-		return withoutKey(c, want, got)
+		return answerWithoutKey(c, want, got)
 	}
 	return s.discloseKubeconfig(c, want, got)
 }
@@ -62,7 +62,7 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 			return httpserver.Answer{}, err
 		}
 		if got.pending != nil {
-			return stillPending(got.pending), nil
+			return answerPending(got.pending), nil
 		}
 		now, err = s.recordOnce(c, want, got)
 	}
@@ -71,7 +71,7 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	}
 	text, err := s.renderKubeconfig(c.Context(), now, want.owner)
 	if p := (*pendingTokenError)(nil); errors.As(err, &p) {
-		return stillPending(&p.PendingKubeconfig), nil
+		return answerPending(&p.PendingKubeconfig), nil
 	}
 	if err == nil && want.owner != nil {
 		err = confirmOwner(c, want)
@@ -185,18 +185,18 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 	return entries
 }
 
-// withoutKey answers the requests that disclose no key: HEAD requests, and requests for a kubeconfig with the exec plugin.
-func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
+// answerWithoutKey answers the requests that disclose no key: HEAD requests, and requests for a kubeconfig with the exec plugin.
+func answerWithoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	if !want.exec {
 		a := got.withWarnings(yamlAnswer(nil))
 		// The exec plugin uses the ETag to validate its cache.
-		if version := got.version(c.Node().View()); version != "" {
+		if version := got.credentialVersion(c.Node().View()); version != "" {
 			a.Header.Set("ETag", `W/"`+version+`"`)
 		}
 		return a, nil
 	}
 	plugin := kubeconfig.Plugin{Project: want.project, Cloud: want.cloud, User: want.user}
-	if servers := servers(c.Node()); servers != "" {
+	if servers := memberAPIURLs(c.Node()); servers != "" {
 		plugin.Args = []string{"--server", servers}
 	}
 	text, err := kubeconfig.RenderExec(got.cloud.GetUser(), got.cloud.GetNamespace(), plugin, got.entries(nil))
@@ -206,9 +206,9 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 	return got.withWarnings(yamlAnswer(text)), nil
 }
 
-// version identifies the credential of a kubeconfig for one cluster: a certificate by its serial number, and the tokens of a user
+// credentialVersion identifies the credential of a kubeconfig for one cluster: a certificate by its serial number, and the tokens of a user
 // with an identity by their service account. A suspension that was lifted may have replaced that account under the same name.
-func (got kubeconfigState) version(v *fsm.View) string {
+func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	switch {
 	case len(got.rows) != 1:
 		return ""
@@ -241,8 +241,8 @@ func (s *Service) limitDisclosures(c *httpserver.Call, want kubeconfigRequest, g
 	return c.DenyRepeat(wait, "%s requested the same kubeconfig too often", c.Caller.Name)
 }
 
-// servers returns the API URLs of all members, separated by commas, for the exec plugin.
-func servers(n httpserver.Node) string {
+// memberAPIURLs returns the API URLs of all members, separated by commas, for the exec plugin.
+func memberAPIURLs(n httpserver.Node) string {
 	var urls []string
 	for _, p := range n.Status().Peers {
 		if p.API != "" {

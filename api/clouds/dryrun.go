@@ -27,14 +27,15 @@ var dryRunActions = map[wire.DryRunCloudAction]fsmpb.ActOnCloud_Action{
 
 // editor has the handlers that change one kind of object, by their HTTP method.
 type editor struct {
-	what, param string
-	handlers    map[string]handler
+	kindName, param string
+	handlers        map[string]handler
 }
 
-func (k objects[P, W]) editor() editor {
-	return editor{k.what, k.own, map[string]handler{http.MethodPost: k.create, http.MethodPut: k.replace, http.MethodDelete: k.remove}}
+func (k objectHandlers[P, W]) editor() editor {
+	return editor{k.kindName, k.nameParam, map[string]handler{http.MethodPost: k.create, http.MethodPut: k.replace, http.MethodDelete: k.remove}}
 }
 
+// dryRun tries the changes of one request on a copy of the state, and collects the refusals.
 type dryRun struct {
 	call    *httpserver.Call
 	sandbox *fsm.CloudSandbox
@@ -63,7 +64,7 @@ func (s *Service) dryRun(c *httpserver.Call, body wire.DryRun) (httpserver.Answe
 		if err := c.Context().Err(); err != nil {
 			return httpserver.Answer{}, err
 		}
-		for _, refusal := range r.try(ctx, cloud) {
+		for _, refusal := range r.tryCloud(ctx, cloud) {
 			result.Refusals = append(result.Refusals, fmt.Sprintf("%.128s/%.128s: %s", cloud.Project, cloud.Name, refusal))
 		}
 	}
@@ -93,17 +94,17 @@ func (r dryRun) checkRequest(body wire.DryRun) error {
 	return nil
 }
 
-// try returns the refusals for one cloud, without those that could be mere consequences of others.
-func (r dryRun) try(ctx context.Context, cloud wire.DryRunCloud) (refusals []string) {
+// tryCloud returns the refusals for one cloud, without those that could be mere consequences of others.
+func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals []string) {
 	if err := r.prepare(cloud); err != nil {
 		return []string{r.call.ProblemOf(err).Detail}
 	}
 	for _, change := range cloud.Changes {
-		err := r.change(ctx, cloud, change)
+		err := r.applyChange(ctx, cloud, change)
 		if err == nil {
 			continue
 		}
-		refusals = append(refusals, fmt.Sprintf("%s %.128s: %s", r.editors[change.Kind].what, change.Name, r.call.ProblemOf(err).Detail))
+		refusals = append(refusals, fmt.Sprintf("%s %.128s: %s", r.editors[change.Kind].kindName, change.Name, r.call.ProblemOf(err).Detail))
 		if change.Kind == wire.DryRunChangeKindCloud {
 			break
 		}
@@ -122,7 +123,7 @@ func (r dryRun) try(ctx context.Context, cloud wire.DryRunCloud) (refusals []str
 func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 	view := r.sandbox.View()
 	if view.Project(cloud.Project) == nil {
-		put := &fsmpb.PutObject{Object: projects.row(nil, &fsmpb.Metadata{Name: cloud.Project})}
+		put := &fsmpb.PutObject{Object: projects.newObject(nil, &fsmpb.Metadata{Name: cloud.Project})}
 		_, err := r.sandbox.Decide(fsmpb.NewCommand(put))
 		return err
 	}
@@ -140,7 +141,7 @@ func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 	return err
 }
 
-func (r dryRun) change(ctx context.Context, cloud wire.DryRunCloud, change wire.DryRunChange) error {
+func (r dryRun) applyChange(ctx context.Context, cloud wire.DryRunCloud, change wire.DryRunChange) error {
 	kind := r.editors[change.Kind]
 	method := string(change.Method)
 	params := map[string]string{kind.param: change.Name}

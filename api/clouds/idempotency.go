@@ -11,28 +11,28 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// printableKey returns the validated Idempotency-Key header, or "" if the request has none.
-func printableKey(r *http.Request) (string, error) {
+// idempotencyKey returns the validated Idempotency-Key header, or "" if the request has none.
+func idempotencyKey(r *http.Request) (string, error) {
 	const (
-		name = "Idempotency-Key"
-		most = 255
+		name      = "Idempotency-Key"
+		maxLength = 255
 	)
 	values := r.Header.Values(name)
 	if len(values) == 0 {
 		return "", nil
 	}
 	key := values[0]
-	odd := strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
-	if len(values) > 1 || key == "" || len(key) > most || odd {
-		return "", problem.BadField(name, "expected once, with 1 to %d printable characters", most)
+	isInvalid := strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' })
+	if len(values) > 1 || key == "" || len(key) > maxLength || isInvalid {
+		return "", problem.BadField(name, "expected once, with 1 to %d printable characters", maxLength)
 	}
 	return key, nil
 }
 
-// createdWith returns a hash of the caller's name and the Idempotency-Key header. The hash is used to recognize a retry of a
+// idempotencyHash returns a hash of the caller's name and the Idempotency-Key header. The hash is used to recognize a retry of a
 // create request. It returns "" if the request has no such header.
-func createdWith(c *httpserver.Call) (string, error) {
-	key, err := printableKey(c.Request())
+func idempotencyHash(c *httpserver.Call) (string, error) {
+	key, err := idempotencyKey(c.Request())
 	if key == "" || err != nil {
 		return "", err
 	}

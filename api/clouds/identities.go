@@ -15,13 +15,13 @@ import (
 )
 
 var (
-	// emailAddress excludes what comes along when an address is copied: a name, "mailto:", a second address, or an invisible character.
-	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
-	// subjectText follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
-	subjectText = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
-	teamName    = regexp.MustCompile(`^[A-Za-z0-9][\w.@+-]*$`)
-	// groupText allows paths and distinguished names, but no invisible character and no space at either end.
-	groupText = regexp.MustCompile(`^[^\pZ\pC](( |[^\pZ\pC])*[^\pZ\pC])?$`)
+	// emailPattern excludes what comes along when an address is copied: a name, "mailto:", a second address, or an invisible character.
+	emailPattern = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
+	// subjectPattern follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
+	subjectPattern  = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
+	teamNamePattern = regexp.MustCompile(`^[A-Za-z0-9][\w.@+-]*$`)
+	// groupPattern allows paths and distinguished names, but no invisible character and no space at either end.
+	groupPattern = regexp.MustCompile(`^[^\pZ\pC](( |[^\pZ\pC])*[^\pZ\pC])?$`)
 )
 
 // readIdentities returns nil if the field is absent or null, which makes the state machine keep the cloud's identities.
@@ -44,7 +44,7 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 			return nil
 		}
 		users[user] = readIdentity(entry)
-		if users[user].GetGroup() != "" && !teamName.MatchString(user) {
+		if users[user].GetGroup() != "" && !teamNamePattern.MatchString(user) {
 			all.Fail(problem.QuoteName(user), "members type this name into their shells: "+
 				"begin it with a letter or digit, and use only those and . _ @ + -")
 		}
@@ -72,7 +72,7 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 		if field, fault := checkPerson(id.GetEmail(), id.GetSubject()); fault != "" {
 			o.Fail(field, "%s", fault)
 		}
-	case len(group) > maxGroupBytes || !groupText.MatchString(group):
+	case len(group) > maxGroupBytes || !groupPattern.MatchString(group):
 		o.Fail("group", "%s: expected at most %d bytes of visible characters, without spaces around them", problem.Quote(group), maxGroupBytes)
 	}
 	return id
@@ -85,7 +85,7 @@ func checkPerson(email, subject string) (field, fault string) {
 		return "email", "give either email or subject"
 	case email != "" && !isEmailAddress(email):
 		return "email", problem.Quote(email) + ": expected one address alone, such as alice@example.org"
-	case subject != "" && !subjectText.MatchString(subject):
+	case subject != "" && !subjectPattern.MatchString(subject):
 		return "subject", problem.Quote(subject) + ": expected at most 255 ASCII characters, without spaces around them"
 	}
 	return "", ""
@@ -98,7 +98,7 @@ func isEmailAddress(text string) bool {
 		maxDomain = 190
 	)
 	name, domain, _ := strings.Cut(text, "@")
-	return utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain && emailAddress.MatchString(text)
+	return utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain && emailPattern.MatchString(text)
 }
 
 func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {

@@ -75,7 +75,7 @@ func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.An
 		}
 		left := time.Until(deadline)
 		if left <= 0 || expired || slot.Stopping() {
-			return stillPending(got.pending), nil
+			return answerPending(got.pending), nil
 		}
 		changed, err := slot.Hold(c.Context(), view.WatchClouds(), left)
 		if err != nil {
@@ -92,7 +92,7 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	}
 	want.project = names[0]
 	want.cloud = names[1]
-	if len(names) > len(ofCloud) {
+	if len(names) > len(cloudParams) {
 		want.reference = names[2]
 	}
 	want.user = requestedUser(c)
@@ -165,16 +165,16 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {
-		if err := got.add(v, want, reference, now); err != nil {
+		if err := got.addCluster(v, want, reference, now); err != nil {
 			return kubeconfigState{}, err
 		}
 	}
 	return got, nil
 }
 
-// add appends the certificate record and the Kubernetes cluster for one of the cloud's cluster references. It updates
+// addCluster appends the certificate record and the Kubernetes cluster for one of the cloud's cluster references. It updates
 // got.pending if the credential for that cluster is not ready.
-func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
+func (got *kubeconfigState) addCluster(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
 	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
 	if row == nil || cluster == nil {
@@ -219,8 +219,8 @@ func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.
 	}
 }
 
-// stillPending answers 202. Retry-After is short if the cloud is making normal progress, and longer if a problem blocks it.
-func stillPending(p *wire.PendingKubeconfig) httpserver.Answer {
+// answerPending answers 202. Retry-After is short if the cloud is making normal progress, and longer if a problem blocks it.
+func answerPending(p *wire.PendingKubeconfig) httpserver.Answer {
 	retry := time.Second
 	if p.Reason != string(p.Step) {
 		retry = 5 * time.Second

@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// labels reads the labels of a cloud's namespace.
-func labels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
+// readLabels reads the labels of a cloud's namespace.
+func readLabels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
 	level := stored.GetLabels()[podSecurity+"enforce"]
 	if level != "" && o.Has("labels") && !o.HasValue("labels") { // Clients of EMCO send null for a cloud without labels.
 		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: send all labels that it should keep, such as %q: %q. "+
@@ -43,16 +43,16 @@ func checkLabel(name, value string) error {
 	if wrong := validation.IsValidLabelValue(value); len(wrong) > 0 {
 		return fmt.Errorf("invalid label value: %s", wrong[0])
 	}
-	if mode, is := strings.CutPrefix(name, podSecurity); is {
+	if mode, isPodSecurity := strings.CutPrefix(name, podSecurity); isPodSecurity {
 		return checkPodSecurity(mode, value)
 	}
 	prefix, _, _ := strings.Cut(name, "/")
 	if !strings.Contains(name, "/") {
 		return nil
 	}
-	for _, taken := range []string{"kubernetes.io", "k8s.io", "keysteward.io"} {
-		if prefix == taken || strings.HasSuffix(prefix, "."+taken) {
-			return fmt.Errorf("labels in %s are reserved", taken)
+	for _, reserved := range []string{"kubernetes.io", "k8s.io", "keysteward.io"} {
+		if prefix == reserved || strings.HasSuffix(prefix, "."+reserved) {
+			return fmt.Errorf("labels in %s are reserved", reserved)
 		}
 	}
 	return nil

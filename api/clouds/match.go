@@ -18,26 +18,26 @@ const (
 	// matchTimeout is how long a request waits for the Kubernetes clusters to list their API resources. If they do not
 	// answer in time, the change is accepted. A mismatch then appears later as a remark in the cloud's status.
 	matchTimeout = 2 * time.Second
-	// samples is how many of the registered Kubernetes clusters are checked if a cloud does not refer to any cluster yet.
-	samples = 3
+	// sampledClusters is how many of the registered Kubernetes clusters are checked if a cloud does not refer to any cluster yet.
+	sampledClusters = 3
 )
 
 type matcher func(*apiresources.Catalog) []apiresources.Mismatch
 
-func (s *Service) clouds() objects[*fsmpb.LogicalCloud, wire.LogicalCloud] {
+func (s *Service) clouds() objectHandlers[*fsmpb.LogicalCloud, wire.LogicalCloud] {
 	return clouds.checkedBy(s.matchClusterRoles)
 }
 
-func (s *Service) permissions() objects[*fsmpb.UserPermission, wire.UserPermission] {
+func (s *Service) permissions() objectHandlers[*fsmpb.UserPermission, wire.UserPermission] {
 	return permissions.checkedBy(s.matchPermission)
 }
 
-func (s *Service) quotas() objects[*fsmpb.ClusterQuota, wire.ClusterQuota] {
+func (s *Service) quotas() objectHandlers[*fsmpb.ClusterQuota, wire.ClusterQuota] {
 	return quotas.checkedBy(s.matchQuota)
 }
 
 func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) error {
-	return s.match(c, p.GetProject(), p.GetCloud(), "spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
+	return s.rejectUnknownNames(c, p.GetProject(), p.GetCloud(), "spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
 		return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
 	})
 }
@@ -46,7 +46,7 @@ func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) e
 // "extensions", such as count/deployments.extensions, are accepted because EMCO's examples use them. They only cause a remark
 // in the cloud's status.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
-	return s.match(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
+	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
 		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
 	})
 }
@@ -61,7 +61,7 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	if len(k.GetClusterRoles()) == 0 || len(referencedClusters(c.Node().View(), project, name)) == 0 {
 		return nil
 	}
-	return s.match(c, project, name, "spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
+	return s.rejectUnknownNames(c, project, name, "spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
 		for _, r := range k.GetClusterRoles() {
 			if old[r.GetName()] == nil {
 				list = append(list, in.ClusterRole(r.GetName())...)
@@ -71,17 +71,17 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// match rejects resource or role names that none of the cloud's reachable Kubernetes clusters knows. The function find looks
+// rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes clusters knows. The function find looks
 // the names up in one cluster's catalog of API resources and ClusterRoles. A name is accepted if a later installation could
 // make it valid. The catalogs are cached, so match fetches them again before it rejects a name.
-func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
+func (s *Service) rejectUnknownNames(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()
 	view := c.Node().View()
 	clusters := referencedClusters(view, project, cloud)
 	if len(clusters) == 0 {
 		clusters = slices.DeleteFunc(slices.Collect(view.AllKubernetesClusters()), isUnhealthy)
-		clusters = clusters[:min(len(clusters), samples)]
+		clusters = clusters[:min(len(clusters), sampledClusters)]
 	}
 	clusters = slices.DeleteFunc(clusters, isUnhealthy)
 	if len(s.mismatches(ctx, clusters, find, false)) == 0 {

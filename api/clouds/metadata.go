@@ -17,10 +17,10 @@ const (
 	maxUserData    = 512
 )
 
-const objectNameWanted = "expected 1 to 128 of A-Z a-z 0-9 - _ . starting and ending with a letter or digit"
+const objectNameHint = "expected 1 to 128 of A-Z a-z 0-9 - _ . starting and ending with a letter or digit"
 
-// metadataIn reads the metadata of an object; the name is required.
-func metadataIn(o *jsonbody.Object) *fsmpb.Metadata {
+// readMetadata reads the metadata of an object; the name is required.
+func readMetadata(o *jsonbody.Object) *fsmpb.Metadata {
 	m := &fsmpb.Metadata{
 		Name: o.Text("name"), Description: o.Text("description"), UserData1: o.Text("userData1"), UserData2: o.Text("userData2"),
 	}
@@ -43,9 +43,9 @@ func metadataIn(o *jsonbody.Object) *fsmpb.Metadata {
 func checkName(o *jsonbody.Object, field, name string) {
 	switch {
 	case name == "":
-		o.Fail(field, "required: %s", objectNameWanted)
+		o.Fail(field, "required: %s", objectNameHint)
 	case !naming.Object.MatchString(name):
-		o.Fail(field, "invalid name %s: %s", problem.Quote(name), objectNameWanted)
+		o.Fail(field, "invalid name %s: %s", problem.Quote(name), objectNameHint)
 	}
 }
 

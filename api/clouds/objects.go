@@ -12,35 +12,35 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// described is any message with metadata.
-type described interface {
+// hasMetadata is any message with metadata.
+type hasMetadata interface {
 	comparable
 	GetMetadata() *fsmpb.Metadata
 }
 
-// objects has the handlers for one kind of object under /v2.
-type objects[P described, W any] struct {
-	// what is the name of this kind of object, such as "logical cloud". The state machine uses the same name.
-	what string
-	// above lists the path parameters of the parent objects, outermost first. own is the path parameter of the object itself.
-	above []string
-	own   string
+// objectHandlers has the handlers for one kind of object under /v2.
+type objectHandlers[P hasMetadata, W any] struct {
+	// kindName is the name of this kind of object, such as "logical cloud". The state machine uses the same name.
+	kindName string
+	// parentParams lists the path parameters of the parent objects, outermost first. nameParam is the path parameter of the object itself.
+	parentParams []string
+	nameParam    string
 	// The function all iterates over the objects of a parent, sorted by name. The function one returns a single object, or nil
 	// if the object does not exist.
-	all func(v *fsm.View, above []string) iter.Seq[P]
-	one func(v *fsm.View, above []string, name string) P
-	// The function "of" extracts the message of type P from a stored object. The function "row" creates an object that has
+	all func(v *fsm.View, parents []string) iter.Seq[P]
+	one func(v *fsm.View, parents []string, name string) P
+	// fromObject extracts the message of type P from a stored object. newObject creates an object that has
 	// only its metadata and the names of its parents.
-	of  func(*fsmpb.Object) P
-	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
-	// spec reads all fields of the request body except the metadata.
-	spec func(c *httpserver.Call, body *jsonbody.Object, o P) error
+	fromObject func(*fsmpb.Object) P
+	newObject  func(parents []string, m *fsmpb.Metadata) *fsmpb.Object
+	// readSpec reads all fields of the request body except the metadata.
+	readSpec func(c *httpserver.Call, body *jsonbody.Object, o P) error
 	// check tests whether the resources or ClusterRoles that an object names exist in the Kubernetes clusters. It runs after
 	// the object has passed validation. It may be nil.
 	check func(c *httpserver.Call, o P) error
-	// show converts an object to its API form when it is read. echo does the same after the object was created or replaced.
-	show func(c *httpserver.Call, o P) W
-	echo func(o P) W
+	// show converts an object to its API form when it is read. showStored does the same after the object was created or replaced.
+	show       func(c *httpserver.Call, o P) W
+	showStored func(o P) W
 	// guarded is set if a caller that is limited to certain projects needs a permission check that reads the replicated state.
 	// Call.Guard then serializes the changes of such callers, so that one change cannot invalidate the check of another.
 	guarded bool
@@ -48,28 +48,28 @@ type objects[P described, W any] struct {
 	awaitsTermination bool
 	// putCreates is set if a PUT also creates the object. Such a PUT always answers 201, as in EMCO.
 	putCreates bool
-	// metadata reads the object's name, for kinds whose request body does not put the name in the field "metadata". It may
+	// readMetadata reads the object's name, for kinds whose request body does not put the name in the field "metadata". It may
 	// be nil.
-	metadata func(body *jsonbody.Object) *fsmpb.Metadata
+	readMetadata func(body *jsonbody.Object) *fsmpb.Metadata
 }
 
-func (k objects[P, W]) checkedBy(check func(*httpserver.Call, P) error) objects[P, W] {
+func (k objectHandlers[P, W]) checkedBy(check func(*httpserver.Call, P) error) objectHandlers[P, W] {
 	k.check = check
 	return k
 }
 
-// names reads the names of the parent objects from the request path. If own is true, it also reads the name of the object
+// namesInPath reads the names of the parent objects from the request path. If own is true, it also reads the name of the object
 // itself. An invalid name yields 404, because no object can have such a name.
-func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name string, err error) {
-	above, err = pathNames(c, k.above...)
+func (k objectHandlers[P, W]) namesInPath(c *httpserver.Call, own bool) (parents []string, name string, err error) {
+	parents, err = pathNames(c, k.parentParams...)
 	if err != nil || !own {
-		return above, "", err
+		return parents, "", err
 	}
-	name = c.Param(k.own)
+	name = c.Param(k.nameParam)
 	if !naming.Object.MatchString(name) {
-		return nil, "", problem.New(problem.NotFound, "no %s has this name", k.what)
+		return nil, "", problem.New(problem.NotFound, "no %s has this name", k.kindName)
 	}
-	return above, name, nil
+	return parents, name, nil
 }
 
 // pathNames returns the values of path parameters. An invalid name yields 404.
@@ -78,34 +78,34 @@ func pathNames(c *httpserver.Call, params ...string) ([]string, error) {
 	for i, param := range params {
 		names[i] = c.Param(param)
 		if !naming.Object.MatchString(names[i]) {
-			return nil, problem.New(problem.NotFound, "no %s has this name", aboveTexts[param])
+			return nil, problem.New(problem.NotFound, "no %s has this name", parentKindNames[param])
 		}
 	}
 	return names, nil
 }
 
-var aboveTexts = map[string]string{
+var parentKindNames = map[string]string{
 	"project": "project", "provider": "cluster provider", "cloud": "logical cloud", "reference": "cluster reference",
 	"cluster": "Kubernetes cluster",
 }
 
 // list answers with all objects of a parent.
-func (k objects[P, W]) list(c *httpserver.Call) (httpserver.Answer, error) {
-	list, err := k.shown(c)
+func (k objectHandlers[P, W]) list(c *httpserver.Call) (httpserver.Answer, error) {
+	list, err := k.listShown(c)
 	return httpserver.OK(list), err
 }
 
-func (k objects[P, W]) shown(c *httpserver.Call) ([]W, error) {
-	above, _, err := k.names(c, false)
+func (k objectHandlers[P, W]) listShown(c *httpserver.Call) ([]W, error) {
+	parents, _, err := k.namesInPath(c, false)
 	if err != nil {
 		return nil, err
 	}
-	if err := requireParent(c.View, k.above, above); err != nil {
+	if err := requireParent(c.View, k.parentParams, parents); err != nil {
 		return nil, err
 	}
 	list := make([]W, 0)
-	for o := range k.all(c.View, above) {
-		if len(above) > 0 || k.own != projectParam || c.Caller.SeesProject(o.GetMetadata().GetName()) {
+	for o := range k.all(c.View, parents) {
+		if len(parents) > 0 || k.nameParam != projectParam || c.Caller.SeesProject(o.GetMetadata().GetName()) {
 			list = append(list, k.show(c, o))
 		}
 	}
@@ -126,33 +126,33 @@ func requireParent(v *fsm.View, params, names []string) error {
 		exists = isCloud || isCluster
 	}
 	if !exists {
-		return problem.New(problem.NotFound, "%s %s does not exist", aboveTexts[params[len(params)-1]], names[len(names)-1])
+		return problem.New(problem.NotFound, "%s %s does not exist", parentKindNames[params[len(params)-1]], names[len(names)-1])
 	}
 	return nil
 }
 
-func (k objects[P, W]) get(c *httpserver.Call) (httpserver.Answer, error) {
-	above, name, err := k.names(c, true)
+func (k objectHandlers[P, W]) get(c *httpserver.Call) (httpserver.Answer, error) {
+	parents, name, err := k.namesInPath(c, true)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	var none P
-	o := k.one(c.View, above, name)
+	o := k.one(c.View, parents, name)
 	if o == none {
-		return httpserver.Answer{}, problem.New(problem.NotFound, "%s %s does not exist", k.what, name)
+		return httpserver.Answer{}, problem.New(problem.NotFound, "%s %s does not exist", k.kindName, name)
 	}
 	return httpserver.OK(k.show(c, o)), nil
 }
 
-func (k objects[P, W]) create(c *httpserver.Call) (httpserver.Answer, error) {
+func (k objectHandlers[P, W]) create(c *httpserver.Call) (httpserver.Answer, error) {
 	return k.put(c, false)
 }
 
-func (k objects[P, W]) replace(c *httpserver.Call) (httpserver.Answer, error) {
+func (k objectHandlers[P, W]) replace(c *httpserver.Call) (httpserver.Answer, error) {
 	return k.put(c, true)
 }
 
-func (k objects[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer, error) {
+func (k objectHandlers[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer, error) {
 	if k.guarded {
 		release, err := c.Guard()
 		if err != nil {
@@ -164,18 +164,18 @@ func (k objects[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer,
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	o, err := k.described(c, body, replace)
+	o, err := k.objectFromRequest(c, body, replace)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if err := k.spec(c, body, k.of(o)); err != nil {
+	if err := k.readSpec(c, body, k.fromObject(o)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if err := body.Finish(true); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if k.check != nil {
-		if err := k.check(c, k.of(o)); err != nil {
+		if err := k.check(c, k.fromObject(o)); err != nil {
 			return httpserver.Answer{}, err
 		}
 	}
@@ -185,35 +185,35 @@ func (k objects[P, W]) put(c *httpserver.Call, replace bool) (httpserver.Answer,
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return k.kept(kept, replace), nil
+	return k.answerStored(kept, replace), nil
 }
 
-func (k objects[P, W]) exists(c *httpserver.Call) bool {
+func (k objectHandlers[P, W]) exists(c *httpserver.Call) bool {
 	var none P
-	above, name, err := k.names(c, true)
-	return err == nil && k.one(c.Node().View(), above, name) != none
+	parents, name, err := k.namesInPath(c, true)
+	return err == nil && k.one(c.Node().View(), parents, name) != none
 }
 
-// kept returns the answer to a create or replace request. The answer contains the object as it was stored.
-func (k objects[P, W]) kept(o *fsmpb.Object, replace bool) httpserver.Answer {
-	a := httpserver.OK(k.echo(k.of(o)))
+// answerStored returns the answer to a create or replace request. The answer contains the object as it was stored.
+func (k objectHandlers[P, W]) answerStored(o *fsmpb.Object, replace bool) httpserver.Answer {
+	a := httpserver.OK(k.showStored(k.fromObject(o)))
 	if !replace || k.putCreates {
 		a.Status = http.StatusCreated
 	}
 	return a
 }
 
-// described builds an object from the names in the path, the metadata in the body and the idempotency key.
-func (k objects[P, W]) described(c *httpserver.Call, body *jsonbody.Object, replace bool) (*fsmpb.Object, error) {
-	above, name, err := k.names(c, replace)
+// objectFromRequest builds an object from the names in the path, the metadata in the body and the idempotency key.
+func (k objectHandlers[P, W]) objectFromRequest(c *httpserver.Call, body *jsonbody.Object, replace bool) (*fsmpb.Object, error) {
+	parents, name, err := k.namesInPath(c, replace)
 	if err != nil {
 		return nil, err
 	}
 	var m *fsmpb.Metadata
-	if k.metadata != nil {
-		m = k.metadata(body)
+	if k.readMetadata != nil {
+		m = k.readMetadata(body)
 	} else {
-		m = metadataIn(body.Object("metadata"))
+		m = readMetadata(body.Object("metadata"))
 	}
 	if err := body.Finish(false); err != nil {
 		return nil, err
@@ -221,14 +221,14 @@ func (k objects[P, W]) described(c *httpserver.Call, body *jsonbody.Object, repl
 	if replace && m.GetName() != name {
 		return nil, problem.BadField("metadata.name", "%s differs from the name in the path, %s", problem.Quote(m.GetName()), name)
 	}
-	o := k.row(above, m)
+	o := k.newObject(parents, m)
 	if !replace {
-		o.CreatedWith, err = createdWith(c)
+		o.CreatedWith, err = idempotencyHash(c)
 	}
 	return o, err
 }
 
-func (k objects[P, W]) remove(c *httpserver.Call) (httpserver.Answer, error) {
+func (k objectHandlers[P, W]) remove(c *httpserver.Call) (httpserver.Answer, error) {
 	if k.awaitsTermination {
 		if err := awaitTermination(c); err != nil {
 			return httpserver.Answer{}, err
@@ -241,11 +241,11 @@ func (k objects[P, W]) remove(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		defer release()
 	}
-	above, name, err := k.names(c, true)
+	parents, name, err := k.namesInPath(c, true)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	return c.Change(fsmpb.NewCommand(&fsmpb.DeleteObject{
-		Object: k.row(above, &fsmpb.Metadata{Name: name}),
+		Object: k.newObject(parents, &fsmpb.Metadata{Name: name}),
 	}))
 }

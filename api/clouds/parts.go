@@ -18,24 +18,24 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// ofCloud lists the path parameters that identify a logical cloud.
-var ofCloud = []string{projectParam, cloudParam}
+// cloudParams lists the path parameters that identify a logical cloud.
+var cloudParams = []string{projectParam, cloudParam}
 
-var references = objects[*fsmpb.ClusterReference, wire.ClusterReference]{
-	what: "cluster reference", above: ofCloud, own: referenceParam, awaitsTermination: true,
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterReference] {
-		return v.ClusterReferences(above[0], above[1])
+var references = objectHandlers[*fsmpb.ClusterReference, wire.ClusterReference]{
+	kindName: "cluster reference", parentParams: cloudParams, nameParam: referenceParam, awaitsTermination: true,
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.ClusterReference] {
+		return v.ClusterReferences(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterReference {
-		return v.ClusterReference(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.ClusterReference {
+		return v.ClusterReference(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetReference,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: &fsmpb.ClusterReference{Project: above[0], Cloud: above[1], Metadata: m}}}
+	fromObject: (*fsmpb.Object).GetReference,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: &fsmpb.ClusterReference{Project: parents[0], Cloud: parents[1], Metadata: m}}}
 	},
-	spec: readReference,
-	show: func(_ *httpserver.Call, r *fsmpb.ClusterReference) wire.ClusterReference { return referenceOf(r) },
-	echo: referenceOf,
+	readSpec:   readReference,
+	show:       func(_ *httpserver.Call, r *fsmpb.ClusterReference) wire.ClusterReference { return referenceOf(r) },
+	showStored: referenceOf,
 }
 
 func referenceOf(r *fsmpb.ClusterReference) wire.ClusterReference {
@@ -62,21 +62,21 @@ func readReference(_ *httpserver.Call, body *jsonbody.Object, r *fsmpb.ClusterRe
 	return spec.Finish(true)
 }
 
-var quotas = objects[*fsmpb.ClusterQuota, wire.ClusterQuota]{
-	what: "cluster quota", above: ofCloud, own: "quota",
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.ClusterQuota] {
-		return v.ClusterQuotas(above[0], above[1])
+var quotas = objectHandlers[*fsmpb.ClusterQuota, wire.ClusterQuota]{
+	kindName: "cluster quota", parentParams: cloudParams, nameParam: "quota",
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.ClusterQuota] {
+		return v.ClusterQuotas(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.ClusterQuota {
-		return v.ClusterQuota(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.ClusterQuota {
+		return v.ClusterQuota(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetQuota,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{Project: above[0], Cloud: above[1], Metadata: m}}}
+	fromObject: (*fsmpb.Object).GetQuota,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{Project: parents[0], Cloud: parents[1], Metadata: m}}}
 	},
-	spec: readQuota,
-	show: func(_ *httpserver.Call, q *fsmpb.ClusterQuota) wire.ClusterQuota { return quotaOf(q) },
-	echo: quotaOf,
+	readSpec:   readQuota,
+	show:       func(_ *httpserver.Call, q *fsmpb.ClusterQuota) wire.ClusterQuota { return quotaOf(q) },
+	showStored: quotaOf,
 }
 
 func quotaOf(q *fsmpb.ClusterQuota) wire.ClusterQuota {
@@ -104,34 +104,34 @@ func readQuota(_ *httpserver.Call, body *jsonbody.Object, q *fsmpb.ClusterQuota)
 	return body.Finish(false)
 }
 
-var keyValues = objects[*fsmpb.KeyValues, wire.KeyValues]{
-	what: "key-values", above: ofCloud, own: "keyValuesName",
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.KeyValues] {
-		return v.AllKeyValues(above[0], above[1])
+var keyValues = objectHandlers[*fsmpb.KeyValues, wire.KeyValues]{
+	kindName: "key-values", parentParams: cloudParams, nameParam: "keyValuesName",
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.KeyValues] {
+		return v.AllKeyValues(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.KeyValues {
-		return v.KeyValues(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.KeyValues {
+		return v.KeyValues(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetKeyValues,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: above[0], Cloud: above[1], Metadata: m}}}
+	fromObject: (*fsmpb.Object).GetKeyValues,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: parents[0], Cloud: parents[1], Metadata: m}}}
 	},
-	spec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.KeyValues) error {
+	readSpec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.KeyValues) error {
 		spec := body.Object("spec")
 		kv.Pairs = spec.Objects("kv")
 		return spec.Finish(true)
 	},
-	show: func(_ *httpserver.Call, kv *fsmpb.KeyValues) wire.KeyValues { return keyValuesOf(kv) },
-	echo: keyValuesOf[*fsmpb.KeyValues],
+	show:       func(_ *httpserver.Call, kv *fsmpb.KeyValues) wire.KeyValues { return keyValuesOf(kv) },
+	showStored: keyValuesOf[*fsmpb.KeyValues],
 }
 
-// withPairs is a message with key-value pairs, which belongs to a cloud or to a Kubernetes cluster.
-type withPairs interface {
-	described
+// hasPairs is a message with key-value pairs, which belongs to a cloud or to a Kubernetes cluster.
+type hasPairs interface {
+	hasMetadata
 	GetPairs() []string
 }
 
-func keyValuesOf[P withPairs](kv P) wire.KeyValues {
+func keyValuesOf[P hasPairs](kv P) wire.KeyValues {
 	w := wire.KeyValues{Metadata: metadataOf(kv.GetMetadata()), Spec: wire.KeyValuesSpec{Kv: []json.RawMessage{}}}
 	for _, pair := range kv.GetPairs() {
 		w.Spec.Kv = append(w.Spec.Kv, json.RawMessage(pair))

@@ -22,21 +22,21 @@ const (
 	maxRuleEntry   = 253
 )
 
-var permissions = objects[*fsmpb.UserPermission, wire.UserPermission]{
-	what: "user permission", above: ofCloud, own: "permission", guarded: true,
-	all: func(v *fsm.View, above []string) iter.Seq[*fsmpb.UserPermission] {
-		return v.UserPermissions(above[0], above[1])
+var permissions = objectHandlers[*fsmpb.UserPermission, wire.UserPermission]{
+	kindName: "user permission", parentParams: cloudParams, nameParam: "permission", guarded: true,
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.UserPermission] {
+		return v.UserPermissions(parents[0], parents[1])
 	},
-	one: func(v *fsm.View, above []string, name string) *fsmpb.UserPermission {
-		return v.UserPermission(above[0], above[1], name)
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.UserPermission {
+		return v.UserPermission(parents[0], parents[1], name)
 	},
-	of: (*fsmpb.Object).GetPermission,
-	row: func(above []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: above[0], Cloud: above[1], Metadata: m}}}
+	fromObject: (*fsmpb.Object).GetPermission,
+	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
+		return &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: parents[0], Cloud: parents[1], Metadata: m}}}
 	},
-	spec: readPermission,
-	show: func(_ *httpserver.Call, p *fsmpb.UserPermission) wire.UserPermission { return permissionOf(p) },
-	echo: permissionOf,
+	readSpec:   readPermission,
+	show:       func(_ *httpserver.Call, p *fsmpb.UserPermission) wire.UserPermission { return permissionOf(p) },
+	showStored: permissionOf,
 }
 
 func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
@@ -101,9 +101,9 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 		o.Fail(field, "expected 1 to %d entries", maxRuleEntries)
 	}
 	for _, e := range entries {
-		odd := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
+		isInvalid := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
 		wronglyEmpty := e == "" && !empty
-		if wronglyEmpty || len(e) > maxRuleEntry || strings.ContainsFunc(e, odd) {
+		if wronglyEmpty || len(e) > maxRuleEntry || strings.ContainsFunc(e, isInvalid) {
 			o.Fail(field, "invalid value %s: expected 1 to %d characters without spaces", problem.Quote(e), maxRuleEntry)
 		}
 	}

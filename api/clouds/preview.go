@@ -19,7 +19,7 @@ const previewTimeout = 3 * time.Second
 
 // previewTermination answers with what a termination would delete.
 func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, error) {
-	names, err := pathNames(c, ofCloud...)
+	names, err := pathNames(c, cloudParams...)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -27,7 +27,7 @@ func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, err
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	live, err := s.live()
+	live, err := s.liveClusters()
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -45,7 +45,7 @@ func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, err
 func terminationPreview(ctx context.Context, live liveClusters, v *fsm.View, k *fsmpb.LogicalCloud, keep bool) wire.TerminationPreview {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
-	w := wire.TerminationPreview{Project: k.GetProject(), Cloud: nameOf(k), Namespace: k.GetNamespace(), Users: []string{}}
+	w := wire.TerminationPreview{Project: k.GetProject(), Cloud: metadataName(k), Namespace: k.GetNamespace(), Users: []string{}}
 	if fsm.IsUp(k) && !k.GetAdmin() {
 		for _, u := range fsm.PlannedSettings(k).GetUsers() {
 			w.Users = append(w.Users, u.GetName())

@@ -19,10 +19,10 @@ const (
 
 // These access rules are checked per project. sharedReaders covers the objects that all projects share.
 var (
-	projectMakers   = httpserver.Access{Rule: access.Changers, Object: projectOfBody}
+	projectCreators = httpserver.Access{Rule: access.Changers, Object: projectOfBody}
 	projectChangers = httpserver.Access{Rule: access.Changers, Object: projectOfPath}
 	projectReaders  = httpserver.Access{Rule: access.Readers, Object: projectOfPath}
-	sharedReaders   = httpserver.Access{Rule: access.Readers, Object: whatProjectsShare}
+	sharedReaders   = httpserver.Access{Rule: access.Readers, Object: sharedByProjects}
 )
 
 // These access rules admit only callers that are not limited to a part of the cluster.
@@ -67,7 +67,7 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 	return slices.Concat(
 		[]httpserver.Route{
-			op(post, "/v2/projects", projectMakers.WithSessions(), onLeader, projects.create),
+			op(post, "/v2/projects", projectCreators.WithSessions(), onLeader, projects.create),
 			op(get, "/v2/projects", sharedReaders.WithSessions(), reads, projects.list),
 			op(get, projectPath, projectReaders.WithSessions(), reads, projects.get),
 			op(put, projectPath, projectChangers.WithSessions(), onLeader, projects.replace),
@@ -85,17 +85,17 @@ func (s *Service) Routes() []httpserver.Route {
 			op(post, clusterPath+"/check", changers.WithSessions(), onLeader, s.checkCluster),
 			op(post, clusterPath+"/move-clouds", changers.NoSessions(), onLeader, s.moveClouds),
 			op(del, clusterPath, changers.NoSessions(), onLeader, kubernetesClusters.remove),
-			op(post, cloudPath+"/instantiate", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
-			op(post, cloudPath+"/update", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_UPDATE), keepNamespaceParam),
-			op(post, cloudPath+"/terminate", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_TERMINATE), keepNamespaceParam),
+			op(post, cloudPath+"/instantiate", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+			op(post, cloudPath+"/update", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_UPDATE), keepNamespaceParam),
+			op(post, cloudPath+"/terminate", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_TERMINATE), keepNamespaceParam),
 			op(get, cloudPath+"/termination", projectChangers.WithSessions(), onLeader, s.previewTermination, keepNamespaceParam),
-			op(post, cloudPath+"/rotate-key", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
+			op(post, cloudPath+"/rotate-key", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
 			op(get, cloudPath+"/status", projectReaders.WithSessions(), reads, s.getCloudStatus,
 				"status", "output", "instance", "clusters", "resources").WithLists("cluster", "resource"),
 			op(get, cloudPath+"/kubeconfig", kubeconfigReaders.WithSessions(), onLeader,
-				notAtLevel0(s.getKubeconfig(ofCloud...)), "wait", "exec", "user"),
+				refuseAdminClouds(s.getKubeconfig(cloudParams...)), "wait", "exec", "user"),
 			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", kubeconfigReaders.WithSessions(), onLeader,
-				notAtLevel0(s.getKubeconfig(projectParam, cloudParam, referenceParam)), "wait", "exec", "user"),
+				refuseAdminClouds(s.getKubeconfig(projectParam, cloudParam, referenceParam)), "wait", "exec", "user"),
 		},
 		s.clouds().routes(projectPath+"/logical-clouds", projectChangers.NoSessions(), projectReaders.WithSessions()),
 		references.routes(cloudPath+"/cluster-references", projectChangers.NoSessions(), projectReaders.WithSessions()),
@@ -119,8 +119,8 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 	)
 	return slices.Concat(
 		[]httpserver.Route{
-			op(http.MethodPost, cloudPath+"/apply", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
-			op(http.MethodPost, cloudPath+"/stop", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_STOP)),
+			op(http.MethodPost, cloudPath+"/apply", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+			op(http.MethodPost, cloudPath+"/stop", projectChangers.WithSessions(), onLeader, s.actionHandler(fsmpb.ActOnCloud_ACTION_STOP)),
 			op(http.MethodPost, pairs, changers.WithSessions(), onLeader, clusterKeyValues.create),
 			op(http.MethodGet, pairs, readers.WithSessions(), reads, clusterKeyValues.list),
 			op(http.MethodGet, pair, readers.WithSessions(), reads, getClusterKeyValues, "key"),
@@ -128,20 +128,20 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 			op(http.MethodDelete, pair, changers.WithSessions(), onLeader, clusterKeyValues.remove),
 		},
 		clusterLabels.routes(clusterPath+"/labels", changers.WithSessions(), sharedReaders.WithSessions()),
-		controllers("controllers").routes("/v2/controllers", changers.WithSessions(), readers.WithSessions()),
-		controllers("clm-controllers").routes("/v2/clm-controllers", changers.WithSessions(), readers.WithSessions()),
-		controllers("dtc-controllers").routes("/v2/dtc-controllers", changers.WithSessions(), readers.WithSessions()),
+		controllerHandlers("controllers").routes("/v2/controllers", changers.WithSessions(), readers.WithSessions()),
+		controllerHandlers("clm-controllers").routes("/v2/clm-controllers", changers.WithSessions(), readers.WithSessions()),
+		controllerHandlers("dtc-controllers").routes("/v2/dtc-controllers", changers.WithSessions(), readers.WithSessions()),
 	)
 }
 
 // routes returns the operations that create, list, get, replace and delete objects of this kind.
-func (k objects[P, W]) routes(path string, change, read httpserver.Access) []httpserver.Route {
+func (k objectHandlers[P, W]) routes(path string, change, read httpserver.Access) []httpserver.Route {
 	op := httpserver.NewRoute
 	const (
 		onLeader = httpserver.OnLeader
 		reads    = httpserver.Reads
 	)
-	own := path + "/{" + k.own + "}"
+	own := path + "/{" + k.nameParam + "}"
 	return []httpserver.Route{
 		op(http.MethodPost, path, change, onLeader, k.create),
 		op(http.MethodGet, path, read, reads, k.list),

@@ -45,7 +45,7 @@ func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	o, err := providers.described(c, body, replace)
+	o, err := providers.objectFromRequest(c, body, replace)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -62,7 +62,7 @@ func (s *Service) putProvider(c *httpserver.Call, replace bool) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return providers.kept(o, replace), nil
+	return providers.answerStored(o, replace), nil
 }
 
 func (s *Service) storeProvider(c *httpserver.Call, put *fsmpb.PutObject, config *rsync.Config) (*fsmpb.Object, error) {

@@ -18,7 +18,7 @@ import (
 )
 
 func (s *Service) getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) {
-	names, err := pathNames(c, ofCloud...)
+	names, err := pathNames(c, cloudParams...)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -29,7 +29,7 @@ func (s *Service) getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) 
 	status, err := cloudStatus(c.View, names[0], names[1])
 	if err == nil {
 		s.addTeamSizes(c.View, status)
-		err = query.complete(c.View, &status)
+		err = query.applyTo(c.View, &status)
 	}
 	return httpserver.OK(status), err
 }

@@ -47,8 +47,8 @@ func excludes(filter []string, name string) bool {
 	return len(filter) > 0 && !slices.Contains(filter, name)
 }
 
-// complete applies the query's filters to the status w, and fills in the fields that EMCO clients expect.
-func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
+// applyTo applies the query's filters to the status w, and fills in the fields that EMCO clients expect.
+func (q statusQuery) applyTo(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	w.States = stateHistory(v, w)
 	w.Name = w.Cloud
 	w.Clusters = slices.DeleteFunc(w.Clusters, func(c wire.CloudClusterStatus) bool {

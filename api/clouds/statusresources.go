@@ -13,16 +13,16 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// progress is the state of an object in a cluster, expressed as the two values that EMCO reports: the deployed status and
+// objectState is the state of an object in a cluster, expressed as the two values that EMCO reports: the deployed status and
 // the ready status.
-type progress struct{ deployed, ready string }
+type objectState struct{ deployed, ready string }
 
 var (
-	objectApplied  = progress{"Applied", "Ready"}
-	objectPending  = progress{"Pending", "NotReady"}
-	objectRetrying = progress{"Retrying", "NotReady"}
-	objectFailed   = progress{"Failed", "NotReady"}
-	objectDeleted  = progress{"Deleted", "NotPresent"}
+	objectApplied  = objectState{"Applied", "Ready"}
+	objectPending  = objectState{"Pending", "NotReady"}
+	objectRetrying = objectState{"Retrying", "NotReady"}
+	objectFailed   = objectState{"Failed", "NotReady"}
+	objectDeleted  = objectState{"Deleted", "NotPresent"}
 )
 
 // addResources lists and counts the objects in each cluster.
@@ -64,7 +64,7 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 // progress in that cluster, or nil if there is no record yet.
 func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
 	list := []wire.CloudResource{}
-	add := func(kind schema.GroupVersionKind, name string, p progress) {
+	add := func(kind schema.GroupVersionKind, name string, p objectState) {
 		r := wire.CloudResource{
 			GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready,
 		}
@@ -78,22 +78,22 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 		return list
 	}
 	for _, o := range controller.PlannedObjects(v, row) {
-		add(o.Kind, o.Name, objectProgress(row))
+		add(o.Kind, o.Name, objectStateOf(row))
 	}
 	if c.Users == nil {
 		return list
 	}
 	for _, u := range *c.Users {
 		if u.Certificate.RequestName != "" {
-			add(certificates.SchemeGroupVersion.WithKind("CertificateSigningRequest"), u.Certificate.RequestName, requestProgress(u))
+			add(certificates.SchemeGroupVersion.WithKind("CertificateSigningRequest"), u.Certificate.RequestName, csrState(u))
 		}
 	}
 	return list
 }
 
-// objectProgress returns the state of a cloud's objects in one cluster. All objects share one state, because the leader does
+// objectStateOf returns the state of a cloud's objects in one cluster. All objects share one state, because the leader does
 // not report them individually.
-func objectProgress(row *fsmpb.Certificate) progress {
+func objectStateOf(row *fsmpb.Certificate) objectState {
 	switch {
 	case row.GetRemoved():
 		return objectDeleted
@@ -105,7 +105,7 @@ func objectProgress(row *fsmpb.Certificate) progress {
 	return objectPending
 }
 
-func requestProgress(u wire.CloudUserStatus) progress {
+func csrState(u wire.CloudUserStatus) objectState {
 	switch {
 	case u.Ready:
 		return objectApplied

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-const sweepTimeout = 10 * time.Second
+const deleteAccountsTimeout = 10 * time.Second
 
 // suspender carries out one request to suspend a person. Her address can have been another, so it looks for her subjects: in the
 // audit log, which also knows of clusters that are down, and on her service accounts.
@@ -43,81 +43,81 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 	var result wire.SuspensionResult
 	if people, knowsPeople := s.clusters.(peopleClusters); knowsPeople {
 		known := len(r.stored.GetSubjects())
-		r.sweep(people, &result)
+		r.deleteAccounts(people, &result)
 		if len(r.stored.GetSubjects()) > known {
-			r.sweep(people, &result) // One cluster may have finished before another revealed a subject.
+			r.deleteAccounts(people, &result) // One cluster may have finished before another revealed a subject.
 		}
 	}
 	view := c.Node().View()
-	traces := findTraces(view, p, r.subjects)
+	trail := findAuditTrail(view, p, r.subjects)
 	result.Suspension = suspensionOf(r.stored)
 	result.Subjects = r.subjects
-	result.Tokens = traces.tokens(view)
-	result.Downloads = traces.downloads
-	result.Renamed = r.renamed(view, traces)
-	result.Gaps = r.gaps(view, traces, result.Renamed)
+	result.Tokens = trail.tokens(view)
+	result.Downloads = trail.downloads
+	result.Renamed = r.renamedSubjects(view, trail)
+	result.Gaps = r.remainingAccess(view, trail, result.Renamed)
 	return httpserver.OK(result), nil
 }
 
-func (r *suspender) store(subjects []string) error {
-	stored, err := setSuspension(r.call, r.person, false, subjects...)
+func (s *suspender) store(subjects []string) error {
+	stored, err := setSuspension(s.call, s.person, false, subjects...)
 	if err != nil {
 		return err
 	}
-	r.stored = stored
-	r.subjects = slices.Concat(r.subjects, subjects, stored.GetSubjects())
-	slices.Sort(r.subjects)
-	r.subjects = slices.Compact(r.subjects)
+	s.stored = stored
+	s.subjects = slices.Concat(s.subjects, subjects, stored.GetSubjects())
+	slices.Sort(s.subjects)
+	s.subjects = slices.Compact(s.subjects)
 	return nil
 }
 
-func (r *suspender) sweep(people peopleClusters, result *wire.SuspensionResult) {
-	ctx, cancel := context.WithTimeout(r.call.Context(), sweepTimeout)
+func (s *suspender) deleteAccounts(people peopleClusters, result *wire.SuspensionResult) {
+	ctx, cancel := context.WithTimeout(s.call.Context(), deleteAccountsTimeout)
 	defer cancel()
 	result.Pending = nil
-	for _, sweep := range people.SweepSuspendedAfter(ctx, r.call.Node().View(), r.noteHolders) {
-		result.DeletedAccounts += sweep.Deleted
-		if sweep.Problem != nil {
-			pending := wire.PendingCluster{Provider: sweep.Provider, Cluster: sweep.Cluster, Reason: sweep.Problem.Detail}
+	for _, deletion := range people.SweepSuspendedAfter(ctx, s.call.Node().View(), s.recordHolders) {
+		result.DeletedAccounts += deletion.Deleted
+		if deletion.Problem != nil {
+			pending := wire.PendingCluster{Provider: deletion.Provider, Cluster: deletion.Cluster, Reason: deletion.Problem.Detail}
 			result.Pending = append(result.Pending, pending)
 		}
 	}
 }
 
-func (r *suspender) noteHolders(holders []controller.Person) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (s *suspender) recordHolders(holders []controller.Person) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var found []string
 	for _, holder := range holders {
-		r.holders[holder] = true
-		if sameAddress(r.person.Email, holder.Email) && !slices.Contains(r.subjects, holder.Subject) {
+		s.holders[holder] = true
+		if sameAddress(s.person.Email, holder.Email) && !slices.Contains(s.subjects, holder.Subject) {
 			found = withSubject(found, holder.Subject)
 		}
 	}
 	if len(found) == 0 {
 		return nil
 	}
-	return r.store(found)
+	return s.store(found)
 }
 
-// renamed returns her subjects that can have a session under an address which is not suspended.
-func (r *suspender) renamed(v *fsm.View, t *traces) (subjects []string) {
-	for _, subject := range r.subjects {
-		if t.renamed[subject] || r.holdsUnderAnotherAddress(v, subject) {
+// renamedSubjects returns her subjects that can have a session under an address which is not suspended.
+func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []string) {
+	for _, subject := range s.subjects {
+		if t.renamed[subject] || s.holdsUnderAnotherAddress(v, subject) {
 			subjects = append(subjects, subject)
 		}
 	}
 	return subjects
 }
 
-// gaps returns the ways in which the person may still get in, each with its remedy.
-func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []string) {
-	if r.person.Email != "" && len(r.subjects) == 0 && r.anyPersonLacksAnAddress(v) {
+// remainingAccess returns the ways in which the person may still get in, each with its remedy.
+func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string) (gaps []string) {
+	if s.person.Email != "" && len(s.subjects) == 0 && s.anyPersonLacksAnAddress(v) {
 		return []string{"no person is known by this address, and the provider gives no address for some people: " +
 			"check that --oidc-scopes has email, suspend her --subject, and resume the address, " +
 			"because until then those people cannot sign in if the provider's UserInfo fails"}
 	}
-	for _, subject := range r.subjects {
+	for _, subject := range s.subjects {
 		keepsClouds := !v.IsSuspended("", subject)
 		switch {
 		case v.SuspensionNames("", subject):
@@ -130,18 +130,18 @@ func (r *suspender) gaps(v *fsm.View, t *traces, renamed []string) (gaps []strin
 	return gaps
 }
 
-func (r *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
-	for holder := range r.holders {
+func (s *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
+	for holder := range s.holders {
 		lacksAddress := holder.Email == "" || sameAddress(holder.Email, holder.Subject)
 		if lacksAddress && !v.IsSuspended("", holder.Subject) {
 			return true
 		}
 	}
-	return failpoint.Now().Sub(r.call.LastWithoutAddress()) < longestSession
+	return failpoint.Now().Sub(s.call.LastWithoutAddress()) < longestSession
 }
 
-func (r *suspender) holdsUnderAnotherAddress(v *fsm.View, subject string) bool {
-	for holder := range r.holders {
+func (s *suspender) holdsUnderAnotherAddress(v *fsm.View, subject string) bool {
+	for holder := range s.holders {
 		if holder.Subject == subject && !v.SuspensionNames(holder.Email, subject) {
 			return true
 		}
@@ -158,7 +158,7 @@ func sameAddress(a, b string) bool {
 
 // withSubject adds a valid subject to a set. The set gets one more than a suspension stores, so that an overflow is reported.
 func withSubject(set []string, subject string) []string {
-	if len(set) > fsm.MaxFoundSubjects || slices.Contains(set, subject) || !subjectText.MatchString(subject) {
+	if len(set) > fsm.MaxFoundSubjects || slices.Contains(set, subject) || !subjectPattern.MatchString(subject) {
 		return set
 	}
 	return append(set, subject)

@@ -41,7 +41,7 @@ func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 }
 
 func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
-	isRecent := func(t time.Time) bool { return failpoint.Now().Sub(t) < addressMemory }
+	isRecent := func(t time.Time) bool { return failpoint.Now().Sub(t) < addressRetention }
 	seen := c.Addresses()
 	hasPeople, hasAddresses := recordedPeople(view)
 	switch {
@@ -58,7 +58,7 @@ func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
 func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
-		if subject == "" || ageOf(a) >= addressMemory {
+		if subject == "" || ageOf(a) >= addressRetention {
 			continue
 		}
 		// A person without an address is recorded under her subject, which can have an @ too.

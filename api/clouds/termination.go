@@ -10,7 +10,7 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// terminationWait is how long a request to delete a logical cloud waits until the cloud's objects are gone from its
+// terminationWait is how long a request to delete a logical cloud waits until the cloud's objects are deleted from its
 // Kubernetes clusters. It is longer than Kubernetes usually takes to delete a namespace with pods, and shorter than the usual
 // proxy timeout of one minute.
 const terminationWait = 45 * time.Second

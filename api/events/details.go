@@ -75,14 +75,14 @@ func poolSentences(p audit.Pool) string {
 	if p.External {
 		payer = "Another party"
 	}
-	sentences := []string{fmt.Sprintf("%s pays %s ETH for each key.", payer, inETH(p.AmountGwei))}
+	sentences := []string{fmt.Sprintf("%s pays %s ETH for each key.", payer, formatETH(p.AmountGwei))}
 	addIf := func(isSet bool, sentence string, values ...any) {
 		if isSet {
 			sentences = append(sentences, fmt.Sprintf(sentence, values...))
 		}
 	}
-	owner := addressIn(p.Credentials)
-	recipient := addressIn(p.FeeRecipient)
+	owner := formatAddress(p.Credentials)
+	recipient := formatAddress(p.FeeRecipient)
 	addIf(owner != "", "Stakes return to %s.", owner)
 	addIf(recipient != "", "Fees go to %s.", recipient)
 	addIf(p.GasLimit > 0, "The gas limit is %d.", p.GasLimit)
@@ -100,8 +100,8 @@ func poolSentences(p audit.Pool) string {
 	return strings.Join(sentences, " ")
 }
 
-// addressIn formats the last 20 bytes as an Ethereum address. It returns "" if there are fewer.
-func addressIn(bytes []byte) string {
+// formatAddress formats the last 20 bytes as an Ethereum address. It returns "" if there are fewer.
+func formatAddress(bytes []byte) string {
 	const length = 20
 	if len(bytes) < length {
 		return ""
@@ -109,12 +109,12 @@ func addressIn(bytes []byte) string {
 	return validator.FormatAddress([length]byte(bytes[len(bytes)-length:]))
 }
 
-func inETH(gwei uint64) string { return strconv.FormatFloat(float64(gwei)/1e9, 'f', -1, 64) }
+func formatETH(gwei uint64) string { return strconv.FormatFloat(float64(gwei)/1e9, 'f', -1, 64) }
 
 func planSentence(p audit.StakePlan) string {
-	sentence := "Change " + p.ID + ": " + enumWord(p.Kind)
+	sentence := "Change " + p.ID + ": " + enumLabel(p.Kind)
 	if p.AmountGwei > 0 {
-		sentence += " of " + inETH(p.AmountGwei) + " ETH"
+		sentence += " of " + formatETH(p.AmountGwei) + " ETH"
 	}
 	if len(p.Target) > 0 {
 		sentence += fmt.Sprintf(" into %#x", p.Target)
@@ -123,7 +123,7 @@ func planSentence(p audit.StakePlan) string {
 }
 
 func resultSentence(r audit.StakeResult) string {
-	sentence := "Change " + r.ID + ": " + enumWord(r.State)
+	sentence := "Change " + r.ID + ": " + enumLabel(r.State)
 	if len(r.TxHash) > 0 {
 		sentence += fmt.Sprintf(" in transaction %#x", r.TxHash)
 	}
@@ -133,8 +133,8 @@ func resultSentence(r audit.StakeResult) string {
 	return sentence
 }
 
-// enumWord turns the name of a protobuf value, such as "KIND_TOP_UP", into "top-up".
-func enumWord(name string) string {
+// enumLabel turns the name of a protobuf value, such as "KIND_TOP_UP", into "top-up".
+func enumLabel(name string) string {
 	_, word, _ := strings.Cut(strings.ToLower(name), "_")
 	return cmp.Or(strings.ReplaceAll(word, "_", "-"), name)
 }

@@ -21,17 +21,17 @@ import (
 )
 
 // audience says which callers see an event. A caller that is not limited to namespaces, projects or pools sees every event,
-// except that the audience "admins" also requires the admin role.
+// except that the audience adminsOnly also requires the admin role.
 type audience int
 
 const (
-	admins    audience = iota // Only admins see the event. This is the default for unknown actions.
-	unlimited                 // Only callers with access to the whole cluster see the event.
-	ofPod                     // The object is a pod. Callers that see the pod see the event.
-	ofKey                     // The object is a key. Callers that currently have access to the key see the event.
-	ofPool                    // The object is a pool. Callers with access to the pool see the event.
-	ofProject                 // The object is in a project. Callers that see the project see the event.
-	everybody
+	adminsOnly       audience = iota // Only admins see the event. This is the default for unknown actions.
+	unlimitedCallers                 // Only callers with access to the whole cluster see the event.
+	podViewers                       // The object is a pod. Callers that see the pod see the event.
+	keyViewers                       // The object is a key. Callers that currently have access to the key see the event.
+	poolViewers                      // The object is a pool. Callers with access to the pool see the event.
+	projectViewers                   // The object is in a project. Callers that see the project see the event.
+	allCallers
 )
 
 // topics says which area an event belongs to, and who may see it. The map key is the prefix of the audit action, such as
@@ -40,52 +40,52 @@ var topics = map[string]struct {
 	area wire.Area
 	audience
 }{
-	"allocation": {wire.AreaKeys, ofPod}, "lease": {wire.AreaKeys, ofPod}, "key": {wire.AreaKeys, ofKey}, "keys": {wire.AreaKeys, unlimited},
-	"deposit": {wire.AreaDeposits, ofKey}, "stake": {wire.AreaDeposits, ofKey}, "deposits": {wire.AreaDeposits, unlimited},
-	"pool":    {wire.AreaKeys, ofPool},
-	"account": {wire.AreaDeposits, unlimited}, "spare-keys": {wire.AreaDeposits, unlimited},
-	"project": {wire.AreaClouds, ofProject}, "cloud": {wire.AreaClouds, ofProject}, "reference": {wire.AreaClouds, ofProject},
-	"permission": {wire.AreaClouds, ofProject}, "quota": {wire.AreaClouds, ofProject}, "key-values": {wire.AreaClouds, ofProject},
-	"certificate": {wire.AreaClouds, ofProject}, "kubeconfig": {wire.AreaClouds, ofProject},
-	"provider": {wire.AreaClouds, unlimited}, "cluster": {wire.AreaClouds, unlimited},
-	"session": {wire.AreaCluster, everybody}, "leadership": {wire.AreaCluster, unlimited}, "member": {wire.AreaCluster, unlimited},
-	"feature-level": {wire.AreaCluster, unlimited}, "backup": {wire.AreaCluster, unlimited}, "restore": {wire.AreaCluster, unlimited},
+	"allocation": {wire.AreaKeys, podViewers}, "lease": {wire.AreaKeys, podViewers}, "key": {wire.AreaKeys, keyViewers}, "keys": {wire.AreaKeys, unlimitedCallers},
+	"deposit": {wire.AreaDeposits, keyViewers}, "stake": {wire.AreaDeposits, keyViewers}, "deposits": {wire.AreaDeposits, unlimitedCallers},
+	"pool":    {wire.AreaKeys, poolViewers},
+	"account": {wire.AreaDeposits, unlimitedCallers}, "spare-keys": {wire.AreaDeposits, unlimitedCallers},
+	"project": {wire.AreaClouds, projectViewers}, "cloud": {wire.AreaClouds, projectViewers}, "reference": {wire.AreaClouds, projectViewers},
+	"permission": {wire.AreaClouds, projectViewers}, "quota": {wire.AreaClouds, projectViewers}, "key-values": {wire.AreaClouds, projectViewers},
+	"certificate": {wire.AreaClouds, projectViewers}, "kubeconfig": {wire.AreaClouds, projectViewers},
+	"provider": {wire.AreaClouds, unlimitedCallers}, "cluster": {wire.AreaClouds, unlimitedCallers},
+	"session": {wire.AreaCluster, allCallers}, "leadership": {wire.AreaCluster, unlimitedCallers}, "member": {wire.AreaCluster, unlimitedCallers},
+	"feature-level": {wire.AreaCluster, unlimitedCallers}, "backup": {wire.AreaCluster, unlimitedCallers}, "restore": {wire.AreaCluster, unlimitedCallers},
 }
 
 func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 	action := auditaction.Named(a.GetAction())
 	switch action {
 	case auditaction.KeyDisclose, auditaction.PoolPod, auditaction.PoolLeave:
-		return wire.AreaKeys, ofPod
+		return wire.AreaKeys, podViewers
 	case auditaction.AllocationDrop: // Callers with limits see no events of retired keys.
-		return wire.AreaKeys, unlimited
+		return wire.AreaKeys, unlimitedCallers
 	case auditaction.KeysOffer:
-		return wire.AreaKeys, ofPool
+		return wire.AreaKeys, poolViewers
 	}
 	t := topics[action.Noun()]
 	return cmp.Or(t.area, wire.AreaCluster), t.audience
 }
 
-// sees reports whether the caller gets an event for the record.
-func sees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
+// callerSees reports whether the caller gets an event for the record.
+func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	_, who := topicOf(a)
 	if !c.Limited() {
-		return who != admins || c.Role == access.RoleAdmin
+		return who != adminsOnly || c.Role == access.RoleAdmin
 	}
-	first, rest, _ := strings.Cut(a.GetObject(), "/")
+	first, remainder, _ := strings.Cut(a.GetObject(), "/")
 	switch who {
-	case ofPod:
-		return c.Sees(first, rest)
-	case ofPool:
+	case podViewers:
+		return c.Sees(first, remainder)
+	case poolViewers:
 		return c.HasPool(first)
-	case ofProject:
+	case projectViewers:
 		return c.SeesProject(first)
-	case ofKey:
+	case keyViewers:
 		pubkey, _ := hex.DecodeString(strings.TrimPrefix(first, "0x"))
 		k := view.Key(pubkey)
 		return k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && c.SeesKey(k)
 	default:
-		return who == everybody
+		return who == allCallers
 	}
 }
 
@@ -96,8 +96,8 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 		return false
 	}
 	_, who := topicOf(a)
-	mayBeOfOtherPool := who == ofPod && len(c.Pools) > 0 && !namesPoolOf(c, a)
-	return who == ofKey || mayBeOfOtherPool || refusalOf(a) != ""
+	mayBeOfOtherPool := who == podViewers && len(c.Pools) > 0 && !namesPoolOf(c, a)
+	return who == keyViewers || mayBeOfOtherPool || refusalOf(a) != ""
 }
 
 // namesPoolOf reports whether the record says that it is about one of the caller's pools. Records of
@@ -148,6 +148,6 @@ func eventOf(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) wi
 	}
 	r := record{a, hideDetail}
 	e.Summary = r.summary(view)
-	e.Note = r.note(e.Detail)
+	e.Note = r.extraDetail(e.Detail)
 	return e
 }

@@ -40,7 +40,7 @@ func FindKey(view *fsm.View, field, text string) (*fsmpb.Key, error) {
 // OfKey returns a key's events, oldest first. It hides nothing, so it is only for callers who may read audit records.
 func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 	found := view.RecordsOfKey(k)
-	answer := wire.KeyEvents{Events: []wire.Event{}, Notes: limitsOf(view, found)}
+	answer := wire.KeyEvents{Events: []wire.Event{}, Notes: historyGaps(view, found)}
 	groups := groupRepeats(found.Records)
 	if excess := len(groups) - maxKeyEvents; excess > 0 {
 		groups = groups[excess:]
@@ -56,7 +56,7 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 			e.Detail = "The records since the backup of " + readableTime(restore.BackupTime) + " are lost. Other pods may have had the key."
 		}
 		if n := len(group); n > 1 {
-			e.Detail += fmt.Sprintf(" (%d times until %s)", n, timeOf(group[n-1]))
+			e.Detail += fmt.Sprintf(" (%d times until %s)", n, recordTime(group[n-1]))
 		}
 		// The note keeps the UID, which alone says which pod of a name had the key.
 		e.Note = record{Audit: group[0]}.withoutCount(e.Detail)
@@ -80,18 +80,18 @@ func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 	return groups
 }
 
-// limitsOf says what the records cannot show.
-func limitsOf(view *fsm.View, found fsm.KeyRecords) []string {
+// historyGaps says what the records cannot show.
+func historyGaps(view *fsm.View, found fsm.KeyRecords) []string {
 	oldest := view.AuditBy(view.AuditAnchor().Seq + 1)
-	notes := []string{fmt.Sprintf("The audit records begin at %s, with record %d.", timeOf(oldest), oldest.GetSeq())}
+	notes := []string{fmt.Sprintf("The audit records begin at %s, with record %d.", recordTime(oldest), oldest.GetSeq())}
 	if oldest.GetSeq() > 1 {
 		notes[0] += " Older ones are only in audit files."
 	}
 	if found.Unlisted != nil {
 		notes = append(notes, fmt.Sprintf("Pods and their events up to %s can be missing: records list keys only from feature level %d.",
-			timeOf(found.Unlisted), fsm.HistoryLevel))
+			recordTime(found.Unlisted), fsm.HistoryLevel))
 	}
 	return append(notes, "The shares of a shared pool are not recorded; its pods get no keystores.")
 }
 
-func timeOf(a *fsmpb.Audit) string { return readableTime(audit.Time(a.GetWallMs())) }
+func recordTime(a *fsmpb.Audit) string { return readableTime(audit.Time(a.GetWallMs())) }

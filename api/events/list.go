@@ -32,17 +32,17 @@ type Filter struct {
 // the last page.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
 	history := headOf(view).history
-	for r := range selected(view, caller, f) {
+	for r := range selectRecords(view, caller, f) {
 		if len(list) == cmp.Or(f.Limit, defaultLimit) {
 			return list, r.GetSeq() + 1
 		}
-		list = append(list, eventOf(view, history, r.Audit, r.hidden))
+		list = append(list, eventOf(view, history, r.Audit, r.detailHidden))
 	}
 	return list, 0
 }
 
-// selected iterates over the records that pass the filter and that the caller can see, newest first.
-func selected(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
+// selectRecords iterates over the records that pass the filter and that the caller can see, newest first.
+func selectRecords(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
 	end := headOf(view).seq + 1
 	search := strings.ToLower(f.Search)
 	return func(yield func(record) bool) {
@@ -51,7 +51,7 @@ func selected(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
 				continue
 			}
 			r := record{a, hidesDetail(&caller, a)}
-			if r.mentions(view, search) && sees(view, &caller, a) && !yield(r) {
+			if r.mentions(view, search) && callerSees(view, &caller, a) && !yield(r) {
 				return
 			}
 		}
@@ -69,7 +69,7 @@ func (f Filter) hasPodOf(a *fsmpb.Audit) bool {
 // podOf returns NAMESPACE/NAME if the record is about a pod or its pause, and otherwise "".
 func podOf(a *fsmpb.Audit) string {
 	noun := auditaction.Named(a.GetAction()).Noun()
-	if _, who := topicOf(a); who == ofPod || noun == "allocation" {
+	if _, who := topicOf(a); who == podViewers || noun == "allocation" {
 		return a.GetObject()
 	}
 	if noun != "signing" {
@@ -82,14 +82,14 @@ func podOf(a *fsmpb.Audit) string {
 }
 
 func (r record) mentions(view *fsm.View, lowerCase string) bool {
-	if lowerCase == "" || contains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
+	if lowerCase == "" || anyContains(lowerCase, r.GetAction(), r.GetObject(), titleOf(r.Audit)) {
 		return true
 	}
-	if !r.hidden && contains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
+	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
 		return true
 	}
 	// A summary has no key that the record lacks, so the frequent search for a key need not build it.
-	return !strings.HasPrefix(lowerCase, "0x") && contains(lowerCase, r.summary(view))
+	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(view))
 }
 
 // newestFirst iterates backward over the records. It reads them in blocks, because the state can only iterate forward.
@@ -114,7 +114,7 @@ func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 	}
 }
 
-func contains(lowerCase string, texts ...string) bool {
+func anyContains(lowerCase string, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool {
 		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") { // Keys and hashes are already in lower case.
 			text = strings.ToLower(text)

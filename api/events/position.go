@@ -25,10 +25,10 @@ func (p position) String() string {
 	return strings.TrimPrefix(p.history+"-", "-") + strconv.FormatUint(p.seq, 10)
 }
 
-var positionText = regexp.MustCompile(`^(?:([0-9a-f]{8})-)?([0-9]{1,18})$`)
+var positionPattern = regexp.MustCompile(`^(?:([0-9a-f]{8})-)?([0-9]{1,18})$`)
 
 func parsePosition(field, text string) (position, error) {
-	parts := positionText.FindStringSubmatch(text)
+	parts := positionPattern.FindStringSubmatch(text)
 	if parts == nil {
 		return position{}, problem.BadField(field, "%s is not the ID of an event or a sequence number", problem.Quote(text))
 	}

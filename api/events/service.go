@@ -24,10 +24,10 @@ type Service struct {
 	nodeID    func() string
 	streams   atomic.Int64
 	// recent caches the newest events in encoded form, so that all streams share one encoding of each event.
-	recent [1024]atomic.Pointer[encoded]
+	recent [1024]atomic.Pointer[encodedEvent]
 }
 
-type encoded struct {
+type encodedEvent struct {
 	record *fsmpb.Audit
 	frame  []byte
 }
@@ -50,16 +50,16 @@ func (s *Service) Routes() []httpserver.Route {
 		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(), httpserver.Reads, listKeyEvents),
 		httpserver.NewRoute(http.MethodGet, "/v1/activity", readers.WithSessions(), httpserver.LocalState, listRecent,
 			"namespace", "pod", "key", "limit"),
-		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.open, "after", "follow"),
+		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.openStream, "after", "follow"),
 	}
 }
 
-func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) openStream(c *httpserver.Call) (httpserver.Answer, error) {
 	follow, err := c.Flag("follow")
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	from, err := start(c)
+	from, err := startPosition(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -79,12 +79,12 @@ func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {
 	answer.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		defer s.streams.Add(-1)
 		defer cancel()
-		(&stream{service: s, call: c, w: w, at: from}).run(ctx, follow || !c.Query.Has("follow"))
+		(&stream{service: s, call: c, w: w, position: from}).run(ctx, follow || !c.Query.Has("follow"))
 	})
 	return answer, nil
 }
 
-func start(c *httpserver.Call) (position, error) {
+func startPosition(c *httpserver.Call) (position, error) {
 	const header = "Last-Event-ID"
 	if id := c.Request().Header.Get(header); id != "" {
 		return parsePosition(header, id)
@@ -95,20 +95,20 @@ func start(c *httpserver.Call) (position, error) {
 	return headOf(c.View), nil
 }
 
-func (s *Service) change(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) []byte {
+func (s *Service) changeFrame(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) []byte {
 	slot := &s.recent[a.GetSeq()%uint64(len(s.recent))]
 	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
 		return e.frame
 	}
-	f := frame("change", position{history, a.GetSeq()}, eventOf(view, history, a, hideDetail))
+	f := encodeFrame("change", position{history, a.GetSeq()}, eventOf(view, history, a, hideDetail))
 	if !hideDetail {
-		slot.Store(&encoded{a, f})
+		slot.Store(&encodedEvent{a, f})
 	}
 	return f
 }
 
-// frame encodes one server-sent event. Every event has an ID, so that a client that got only heartbeats can resume too.
-func frame(name string, at position, data any) []byte {
+// encodeFrame encodes one server-sent event. Every event has an ID, so that a client that got only heartbeats can resume too.
+func encodeFrame(name string, at position, data any) []byte {
 	line, err := json.Marshal(data)
 	if err != nil { // Encoding fails for a time beyond the year 9999.
 		name = "reset"

@@ -25,11 +25,11 @@ const (
 
 // stream holds the state of one client's stream of server-sent events.
 type stream struct {
-	service *Service
-	call    *httpserver.Call
-	w       http.ResponseWriter
-	at      position
-	pending []byte
+	service  *Service
+	call     *httpserver.Call
+	w        http.ResponseWriter
+	position position
+	pending  []byte
 }
 
 func (s *stream) run(ctx context.Context, follow bool) {
@@ -54,12 +54,12 @@ func (s *stream) run(ctx context.Context, follow bool) {
 			return
 		}
 		if complete {
-			wait(ctx, view.WatchAudit(), heartbeat)
+			waitForChanges(ctx, view.WatchAudit(), heartbeat)
 		}
 	}
 }
 
-func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
+func waitForChanges(ctx context.Context, changes fsm.Changes, until time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	now := time.Now()
@@ -79,21 +79,21 @@ func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	if head.history == "" { // The node has just started.
 		return true
 	}
-	if s.at.history == "" {
-		s.at = position{head.history, cmp.Or(s.at.seq, oldest)}
+	if s.position.history == "" {
+		s.position = position{head.history, cmp.Or(s.position.seq, oldest)}
 	}
-	if s.at.history != head.history || s.at.seq < oldest {
-		s.at = head
-		s.pending = append(s.pending, frame("reset", s.at, struct{}{})...)
+	if s.position.history != head.history || s.position.seq < oldest {
+		s.position = head
+		s.pending = append(s.pending, encodeFrame("reset", s.position, struct{}{})...)
 	}
 	caller := &s.call.Caller
-	for a := range view.Audit(s.at.seq + 1) {
+	for a := range view.Audit(s.position.seq + 1) {
 		if len(s.pending) >= writeBytes {
 			return false
 		}
-		s.at.seq = a.GetSeq()
-		if sees(view, caller, a) {
-			s.pending = append(s.pending, s.service.change(view, head.history, a, hidesDetail(caller, a))...)
+		s.position.seq = a.GetSeq()
+		if callerSees(view, caller, a) {
+			s.pending = append(s.pending, s.service.changeFrame(view, head.history, a, hidesDetail(caller, a))...)
 		}
 	}
 	return true
@@ -102,12 +102,12 @@ func (s *stream) addChanges(view *fsm.View) (complete bool) {
 func (s *stream) addHeartbeat(now time.Time) {
 	h := wire.Heartbeat{At: now.UTC(), Node: s.service.nodeID(), AgeMs: httpserver.AgeMs(s.call.Node())}
 	h.Leader, h.Attention = s.service.attention(s.call.Caller)
-	s.pending = append(s.pending, frame("heartbeat", s.at, h)...)
+	s.pending = append(s.pending, encodeFrame("heartbeat", s.position, h)...)
 }
 
 func (s *stream) end(err error) {
 	if p, ok := errors.AsType[*problem.Problem](err); ok {
-		s.pending = append(s.pending, frame("end", s.at, p.Body(s.call.RequestID()))...)
+		s.pending = append(s.pending, encodeFrame("end", s.position, p.Body(s.call.RequestID()))...)
 		_ = s.write()
 	}
 }

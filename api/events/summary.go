@@ -14,15 +14,15 @@ import (
 type record struct {
 	*fsmpb.Audit
 
-	// hidden is the result of [hidesDetail].
-	hidden bool
+	// detailHidden is the result of [hidesDetail].
+	detailHidden bool
 }
 
 func (r record) action() auditaction.Action { return auditaction.Named(r.GetAction()) }
 
 // detail is the only way in which sentences read the detail, so they cannot reveal a hidden one.
 func (r record) detail() string {
-	if r.hidden {
+	if r.detailHidden {
 		return ""
 	}
 	return r.GetDetail()
@@ -33,9 +33,9 @@ func (r record) sentence() string {
 	action := r.action()
 	if refusalOf(r.Audit) != "" {
 		if action == auditaction.KeySign {
-			return r.naming("A signature was refused", " for ")
+			return r.withObject("A signature was refused", " for ")
 		}
-		return r.naming("The request "+action.Name()+" was rejected", " for ")
+		return r.withObject("The request "+action.Name()+" was rejected", " for ")
 	}
 	if action == auditaction.PoolPod {
 		// A UID can have any text, so the state is what follows the last colon.
@@ -49,10 +49,10 @@ func (r record) sentence() string {
 	if objectKinds[noun] != "" && objectVerbs[verb] != "" {
 		return objectKinds[noun] + " " + markObject + " was " + objectVerbs[verb]
 	}
-	return r.naming(action.Title(), ": ")
+	return r.withObject(action.Title(), ": ")
 }
 
-func (r record) naming(text, separator string) string {
+func (r record) withObject(text, separator string) string {
 	if r.GetObject() == "" {
 		return text
 	}
@@ -62,19 +62,19 @@ func (r record) naming(text, separator string) string {
 // summary returns the sentence with the record's parts. Marks inside those parts stay text.
 func (r record) summary(view *fsm.View) string {
 	var text strings.Builder
-	for rest := r.sentence(); ; {
-		start := strings.IndexByte(rest, '{')
-		end := strings.IndexByte(rest, '}') + 1
+	for remainder := r.sentence(); ; {
+		start := strings.IndexByte(remainder, '{')
+		end := strings.IndexByte(remainder, '}') + 1
 		if start < 0 || end < start {
-			return text.String() + rest
+			return text.String() + remainder
 		}
-		text.WriteString(rest[:start])
-		text.WriteString(r.part(view, rest[start:end]))
-		rest = rest[end:]
+		text.WriteString(remainder[:start])
+		text.WriteString(r.valueOfMark(view, remainder[start:end]))
+		remainder = remainder[end:]
 	}
 }
 
-func (r record) part(view *fsm.View, mark string) string {
+func (r record) valueOfMark(view *fsm.View, mark string) string {
 	switch mark {
 	case markObject:
 		if r.GetObject() == "all" && r.action().Noun() == "signing" {
@@ -104,8 +104,8 @@ var (
 	holderIDs    = regexp.MustCompile(`, (UID [^,]*|fence \d+)`)
 )
 
-// note returns what the readable detail adds to the summary, without identifiers of pods.
-func (r record) note(detail string) string {
+// extraDetail returns what the readable detail adds to the summary, without identifiers of pods.
+func (r record) extraDetail(detail string) string {
 	if detail == "" || refusalOf(r.Audit) != "" {
 		return detail
 	}
@@ -120,7 +120,7 @@ func (r record) note(detail string) string {
 	case auditaction.DepositSign, auditaction.DepositReplace, auditaction.DepositFinal:
 		return "transaction " + detail
 	}
-	if _, who := topicOf(r.Audit); who == ofPod || r.action() == auditaction.AllocationDrop {
+	if _, who := topicOf(r.Audit); who == podViewers || r.action() == auditaction.AllocationDrop {
 		detail = holderIDs.ReplaceAllString(detail, "")
 	}
 	return r.withoutCount(detail)

@@ -24,7 +24,7 @@ func TestSummarySaysWhatHappened(t *testing.T) {
 	} {
 		r := record{Audit: &fsmpb.Audit{Action: tc.action, Object: tc.object, Detail: tc.detail, Outcome: audit.OutcomeDone}}
 		require.Equal(t, tc.summary, r.summary(nil))
-		require.Equal(t, tc.note, r.note(detailOf(r.Audit)))
+		require.Equal(t, tc.note, r.extraDetail(detailOf(r.Audit)))
 	}
 }
 
@@ -55,6 +55,6 @@ func TestOwnerOfAPoolReadsOnlyItsDetails(t *testing.T) {
 		a := &fsmpb.Audit{Action: tc.action, Object: "a/b", Detail: tc.detail, Outcome: tc.outcome}
 		r := record{a, hidesDetail(owner, a)}
 		require.Equal(t, tc.summary, r.summary(nil))
-		require.Equal(t, !strings.HasSuffix(tc.summary, "pool demo"), r.hidden, tc.summary)
+		require.Equal(t, !strings.HasSuffix(tc.summary, "pool demo"), r.detailHidden, tc.summary)
 	}
 }

@@ -20,8 +20,8 @@ func absentFields(t reflect.Type, body *jsonbody.Object) map[string]bool {
 	return absent
 }
 
-// expectation finds the part of a problem's detail that describes a valid value.
-var expectation = regexp.MustCompile(`[:"] ((?:expected|must be) .*)`)
+// expectationPattern finds the part of a problem's detail that describes a valid value.
+var expectationPattern = regexp.MustCompile(`[:"] ((?:expected|must be) .*)`)
 
 // reportAbsence rewords a problem about a field that the caller did not send. Handlers see only its zero value, and call that invalid.
 func (c *Call) reportAbsence(p *problem.Problem) *problem.Problem {
@@ -29,7 +29,7 @@ func (c *Call) reportAbsence(p *problem.Problem) *problem.Problem {
 	if !absent || p.Kind != problem.InvalidField || strings.Contains(p.Detail, "required") {
 		return p
 	}
-	if found := expectation.FindStringSubmatch(p.Detail); found != nil {
+	if found := expectationPattern.FindStringSubmatch(p.Detail); found != nil {
 		return problem.BadField(p.Field, "required: %s", found[1])
 	}
 	if required {

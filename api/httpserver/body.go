@@ -97,7 +97,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err == nil {
-		// Remove the read deadline that connections.watch has set, because it would cut off a request that waits for a state
+		// Remove the read deadline that connectionLimiter.trackRequests has set, because it would cut off a request that waits for a state
 		// change. After a read error the deadline must stay, because net/http then reads the rest of the body before it
 		// answers.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})

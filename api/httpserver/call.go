@@ -29,10 +29,10 @@ type Call struct {
 	echo   echo.Context
 	route  *Route
 	id     string
-	// admitted is the caller's name for the access log.
-	admitted string
-	Caller   access.Caller
-	Query    url.Values
+	// callerName is the caller's name for the access log.
+	callerName string
+	Caller     access.Caller
+	Query      url.Values
 	// Object is the resource that the caller's access was checked against. The zero value means the whole cluster.
 	Object access.Object
 	// body caches the request body once [Body] or [JSONBody] has read it.
@@ -199,7 +199,7 @@ func (c *Call) Guard() (release func(), err error) {
 	if !c.Caller.Limited() || c.sandbox != nil {
 		return func() {}, nil
 	}
-	guarded := c.server.guarded
+	guarded := c.server.guardLock
 	select {
 	case guarded <- struct{}{}:
 	case <-c.Context().Done():

@@ -15,11 +15,11 @@ import (
 // DefaultMaxConnections limits the open connections of a server.
 const DefaultMaxConnections = 4096
 
-// connections limits the number of open connections. At the limit, an idle connection is closed to make room for a new one.
+// connectionLimiter limits the number of open connections. At the limit, an idle connection is closed to make room for a new one.
 // A connection is busy only while a completely received request waits for its answer. It counts as idle during the
 // handshake, the headers and the body, so clients that merely occupy a connection cannot lock out clients that send
 // requests.
-type connections struct {
+type connectionLimiter struct {
 	limit  int
 	closed *prometheus.CounterVec // closed counts closed connections by reason.
 
@@ -34,8 +34,8 @@ const (
 	closedFull = "refused" // A new connection was refused because none was idle.
 )
 
-func newConnections(limit int) *connections {
-	c := &connections{limit: limit, idle: list.New(), closed: prometheus.NewCounterVec(prometheus.CounterOpts{
+func newConnectionLimiter(limit int) *connectionLimiter {
+	c := &connectionLimiter{limit: limit, idle: list.New(), closed: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "keysteward_http_connections_closed_total",
 		Help: "Connections closed at the limit: idle (replaced by a new one) or refused (none was idle).",
 	}, []string{"reason"})}
@@ -44,7 +44,7 @@ func newConnections(limit int) *connections {
 	return c
 }
 
-func (c *connections) count() float64 {
+func (c *connectionLimiter) count() float64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return float64(c.open)
@@ -53,18 +53,18 @@ func (c *connections) count() float64 {
 // LimitConnections returns a listener that keeps the server at no more than limit connections. At the limit, a new
 // connection replaces the one that has been idle longest.
 func LimitConnections(server *http.Server, ln net.Listener, limit int) net.Listener {
-	return newConnections(limit).limitOf(server, ln)
+	return newConnectionLimiter(limit).limitListener(server, ln)
 }
 
-func (c *connections) limitOf(server *http.Server, inner net.Listener) net.Listener {
-	server.Handler = c.watch(server.Handler)
-	server.ConnContext = c.remember
+func (c *connectionLimiter) limitListener(server *http.Server, inner net.Listener) net.Listener {
+	server.Handler = c.trackRequests(server.Handler)
+	server.ConnContext = c.connContext
 	return &boundedListener{Listener: inner, connections: c}
 }
 
 type boundedListener struct {
 	net.Listener
-	connections *connections
+	connections *connectionLimiter
 }
 
 // Accept implements net.Listener.
@@ -82,107 +82,107 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 
 // admit counts a new connection. At the limit it closes an idle connection first. If none is idle, it closes the new
 // connection and returns nil.
-func (c *connections) admit(raw net.Conn) *conn {
+func (c *connectionLimiter) admit(raw net.Conn) *countedConn {
 	c.mu.Lock()
-	var victim *conn
+	var evicted *countedConn
 	if c.open >= c.limit {
-		front := c.idle.Front()
-		if front == nil {
+		longestIdle := c.idle.Front()
+		if longestIdle == nil {
 			c.mu.Unlock()
 			c.closed.WithLabelValues(closedFull).Inc()
 			_ = raw.Close()
 			return nil
 		}
-		victim = front.Value.(*conn)
-		victim.forget()
+		evicted = longestIdle.Value.(*countedConn)
+		evicted.unregister()
 	}
-	admitted := &conn{Conn: raw, all: c}
-	admitted.place = c.idle.PushBack(admitted)
+	admitted := &countedConn{Conn: raw, limiter: c}
+	admitted.idleEntry = c.idle.PushBack(admitted)
 	c.open++
 	c.mu.Unlock()
-	if victim != nil {
+	if evicted != nil {
 		c.closed.WithLabelValues(closedIdle).Inc()
-		_ = victim.Conn.Close()
+		_ = evicted.Conn.Close()
 	}
 	return admitted
 }
 
-// conn is a counted connection.
-type conn struct {
+// countedConn is a counted connection.
+type countedConn struct {
 	net.Conn
-	all *connections
+	limiter *connectionLimiter
 
-	// The fields below are guarded by all.mu.
-	closed bool
-	busy   int           // busy counts the fully received requests that await an answer.
-	place  *list.Element // place is the entry in all.idle, or nil while busy.
+	// The fields below are guarded by limiter.mu.
+	closed    bool
+	busy      int           // busy counts the fully received requests that await an answer.
+	idleEntry *list.Element // idleEntry is the entry in limiter.idle, or nil while busy.
 }
 
 // Close implements net.Conn.
-func (c *conn) Close() error {
-	c.all.mu.Lock()
-	c.forget()
-	c.all.mu.Unlock()
+func (c *countedConn) Close() error {
+	c.limiter.mu.Lock()
+	c.unregister()
+	c.limiter.mu.Unlock()
 	return c.Conn.Close()
 }
 
 // CloseWrite passes a half-close on to the TCP connection. net/http uses it after it has answered a request that it did not
 // read completely. Without it, the client would get a reset instead of the answer.
-func (c *conn) CloseWrite() error {
+func (c *countedConn) CloseWrite() error {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		return tcp.CloseWrite()
 	}
 	return nil
 }
 
-func (c *conn) forget() {
+func (c *countedConn) unregister() {
 	if c.closed {
 		return
 	}
 	c.closed = true
-	c.all.open--
-	if c.place != nil {
-		c.all.idle.Remove(c.place)
-		c.place = nil
+	c.limiter.open--
+	if c.idleEntry != nil {
+		c.limiter.idle.Remove(c.idleEntry)
+		c.idleEntry = nil
 	}
 }
 
 // addBusy adjusts the number of requests that await an answer, and updates the list of idle connections. change is 1 when a
 // request has been fully received, and -1 when it has been answered.
-func (c *conn) addBusy(change int) {
-	c.all.mu.Lock()
-	defer c.all.mu.Unlock()
+func (c *countedConn) addBusy(change int) {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
 	c.busy += change
 	switch {
 	case c.closed:
-	case c.busy > 0 && c.place != nil:
-		c.all.idle.Remove(c.place)
-		c.place = nil
-	case c.busy == 0 && c.place == nil:
-		c.place = c.all.idle.PushBack(c)
+	case c.busy > 0 && c.idleEntry != nil:
+		c.limiter.idle.Remove(c.idleEntry)
+		c.idleEntry = nil
+	case c.busy == 0 && c.idleEntry == nil:
+		c.idleEntry = c.limiter.idle.PushBack(c)
 	}
 }
 
 // connKey is the context key of the request's conn.
 type connKey struct{}
 
-// remember implements http.Server.ConnContext.
-func (c *connections) remember(ctx context.Context, nc net.Conn) context.Context {
+// connContext implements http.Server.ConnContext.
+func (c *connectionLimiter) connContext(ctx context.Context, nc net.Conn) context.Context {
 	if wrapped, ok := nc.(interface{ NetConn() net.Conn }); ok { // Unwrap a TLS connection.
 		nc = wrapped.NetConn()
 	}
-	if counted, ok := nc.(*conn); ok {
+	if counted, ok := nc.(*countedConn); ok {
 		return context.WithValue(ctx, connKey{}, counted)
 	}
 	return ctx
 }
 
-// watch tracks the requests that wait for an answer, and sets a read deadline for the body. A handler that reads the body
+// trackRequests tracks the requests that wait for an answer, and sets a read deadline for the body. A handler that reads the body
 // removes the deadline. If the body is not read, as in a denied request, the deadline limits how long net/http drains it to
 // reuse the connection.
-func (c *connections) watch(next http.Handler) http.Handler {
+func (c *connectionLimiter) trackRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		counted, _ := r.Context().Value(connKey{}).(*conn)
+		counted, _ := r.Context().Value(connKey{}).(*countedConn)
 		if r.ContentLength != 0 {
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(BodyTimeout))
 		}
@@ -190,20 +190,20 @@ func (c *connections) watch(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		a := &arrival{ReadCloser: r.Body, conn: counted}
-		defer a.answered()
+		a := &trackedBody{ReadCloser: r.Body, conn: counted}
+		defer a.markAnswered()
 		if r.ContentLength == 0 {
-			a.arrived()
+			a.markReceived()
 		}
 		r.Body = a
 		next.ServeHTTP(w, r)
 	})
 }
 
-// arrival wraps a request body, and marks the connection as busy once the body has been read completely.
-type arrival struct {
+// trackedBody wraps a request body, and marks the connection as busy once the body has been read completely.
+type trackedBody struct {
 	io.ReadCloser
-	conn *conn
+	conn *countedConn
 
 	mu       sync.Mutex // mu is needed because goroutines other than the handler's can read the body.
 	complete bool
@@ -211,28 +211,28 @@ type arrival struct {
 }
 
 // Read implements io.Reader.
-func (a *arrival) Read(p []byte) (int, error) {
-	n, err := a.ReadCloser.Read(p)
+func (b *trackedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
 	if err == io.EOF {
-		a.arrived()
+		b.markReceived()
 	}
 	return n, err
 }
 
-func (a *arrival) arrived() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.complete && !a.done {
-		a.complete = true
-		a.conn.addBusy(1)
+func (b *trackedBody) markReceived() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.complete && !b.done {
+		b.complete = true
+		b.conn.addBusy(1)
 	}
 }
 
-func (a *arrival) answered() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.done = true
-	if a.complete {
-		a.conn.addBusy(-1)
+func (b *trackedBody) markAnswered() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.done = true
+	if b.complete {
+		b.conn.addBusy(-1)
 	}
 }

@@ -35,8 +35,8 @@ const (
 // transferred the leadership.
 const formerLeaderGrace = 3 * time.Second
 
-// forwards reports whether this node fetches the leader's answer instead of redirecting the caller. No request is forwarded twice.
-func (c *Call) forwards() bool {
+// shouldForward reports whether this node fetches the leader's answer instead of redirecting the caller. No request is forwarded twice.
+func (c *Call) shouldForward() bool {
 	if c.server.cfg.Members == nil || access.IsDelegated(c.Request()) {
 		return false
 	}
@@ -51,7 +51,7 @@ func (c *Call) forwards() bool {
 // cannotRedirect reports whether a redirect is of no use to the caller. A browser cannot follow one, because the leader has
 // another origin.
 func (c *Call) cannotRedirect() bool {
-	return c.route.forwarded || c.Context().Value(invokedKey{}) != nil || c.inSession()
+	return c.route.forwarded || c.Context().Value(outerCallerKey{}) != nil || c.inSession()
 }
 
 // redirectOr is the result of a request that cannot be forwarded: a redirect if the caller might follow it, or else err.
@@ -62,7 +62,7 @@ func (c *Call) redirectOr(err error) error {
 	return node.ErrNotLeader
 }
 
-func leaderChanged() error {
+func leaderChangedError() error {
 	return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
 }
 
@@ -77,24 +77,24 @@ func (c *Call) forward() error {
 		return err
 	}
 	defer body.detach()
-	leave, err := c.server.forwardSlots.enter(c)
+	leave, err := c.server.forwardSlots.acquire(c)
 	if err != nil {
 		return err
 	}
 	defer leave()
 
-	st := c.Node().Status()
-	i := slices.IndexFunc(st.Peers, func(p node.Peer) bool { return p.ID == st.LeaderID && p.ID != st.NodeID })
+	status := c.Node().Status()
+	i := slices.IndexFunc(status.Peers, func(p node.Peer) bool { return p.ID == status.LeaderID && p.ID != status.NodeID })
 	if i < 0 {
 		return problem.New(problem.NoLeader, "no leader is ready")
 	}
 	ctx, cancel := c.forwardContext()
 	defer cancel()
-	request, err := c.forwarded(ctx, st.Peers[i].Raft, body)
+	request, err := c.forwardedRequest(ctx, status.Peers[i].Raft, body)
 	if err != nil {
 		return err
 	}
-	answer, err := c.askLeader(request, st.LeaderID, cancel)
+	answer, err := c.askLeader(request, status.LeaderID, cancel)
 	if err != nil {
 		return err
 	}
@@ -102,9 +102,9 @@ func (c *Call) forward() error {
 	switch {
 	case answer.Header.Get(echo.HeaderXRequestID) == "":
 		return c.redirectOr(problem.New(problem.NoLeader,
-			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID))
+			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", status.LeaderID))
 	case answer.StatusCode == http.StatusTemporaryRedirect:
-		return leaderChanged()
+		return leaderChangedError()
 	}
 	c.relay(answer, cancel)
 	return nil
@@ -118,7 +118,7 @@ func (c *Call) forwardContext() (context.Context, context.CancelFunc) {
 	return context.WithCancel(c.Context())
 }
 
-func (c *Call) forwarded(ctx context.Context, address string, body *forwardedBody) (*http.Request, error) {
+func (c *Call) forwardedRequest(ctx context.Context, address string, body *forwardedBody) (*http.Request, error) {
 	in := c.Request()
 	audience := access.CurrentLeader
 	if c.cannotRedirect() {
@@ -185,8 +185,8 @@ func (c *Call) askLeader(request *http.Request, leader string, cancel func()) (*
 func cancelIfReplaced(ctx context.Context, n Node, leader string, cancel func()) {
 	lastLed := time.Now()
 	for sleep.For(ctx, leadershipCheckInterval) == nil {
-		st := n.Status()
-		if st.LeaderID == leader || st.ElectedID == leader {
+		status := n.Status()
+		if status.LeaderID == leader || status.ElectedID == leader {
 			lastLed = time.Now()
 		}
 		if time.Since(lastLed) > formerLeaderGrace {

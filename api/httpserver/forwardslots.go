@@ -28,8 +28,8 @@ func newForwardSlots(maxConnections int) forwardSlots {
 	return forwardSlots{all: make(chan struct{}, n), ordinary: make(chan struct{}, n*3/4), longPolls: make(chan struct{}, n/2)}
 }
 
-// enter takes a slot. A long poll that finds none is turned into a request that the leader answers at once.
-func (s forwardSlots) enter(c *Call) (leave func(), err error) {
+// acquire takes a slot. A long poll that finds none is turned into a request that the leader answers at once.
+func (s forwardSlots) acquire(c *Call) (leave func(), err error) {
 	var taken []chan struct{}
 	leave = func() {
 		for _, slots := range taken {

@@ -14,8 +14,8 @@ import (
 // change. All waiting requests share one check.
 const leadershipCheckInterval = 250 * time.Millisecond
 
-// holds tracks the held requests. A held request is a long poll: it stays open until the state changes.
-type holds struct {
+// heldRequests tracks the held requests. A held request is a long poll: it stays open until the state changes.
+type heldRequests struct {
 	node  Node
 	limit int
 	// stopping is done when the server shuts down.
@@ -28,8 +28,8 @@ type holds struct {
 	leadership *leadershipWatch
 }
 
-func newHolds(n Node, limit int) *holds {
-	h := &holds{node: n, limit: limit}
+func newHeldRequests(n Node, limit int) *heldRequests {
+	h := &heldRequests{node: n, limit: limit}
 	h.stopping, h.stop = context.WithCancel(context.Background())
 	return h
 }
@@ -44,7 +44,7 @@ type leadershipWatch struct {
 // HoldSlot is one request's place among the limited number of requests that may wait for a state change. The request keeps
 // the place between calls of Hold, so it does not lose the place when an irrelevant change wakes it up.
 type HoldSlot struct {
-	holds *holds
+	holds *heldRequests
 	lost  context.Context
 }
 
@@ -58,7 +58,7 @@ func (s *HoldSlot) Stopping() bool { return s.holds.stopping.Err() != nil }
 // timeout expires, the server stops, or this node is no longer the leader.
 func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.Duration) (bool, error) {
 	if s.lost == nil {
-		lost, err := s.holds.enter()
+		lost, err := s.holds.acquire()
 		if err != nil {
 			return false, err
 		}
@@ -74,18 +74,18 @@ func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.D
 // Leave releases the slot.
 func (s *HoldSlot) Leave() {
 	if s.lost != nil {
-		s.holds.leave()
+		s.holds.release()
 		s.lost = nil
 	}
 }
 
-func (h *holds) held() int {
+func (h *heldRequests) count() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.n
 }
 
-func (h *holds) enter() (lost context.Context, err error) {
+func (h *heldRequests) acquire() (lost context.Context, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.n >= h.limit {
@@ -98,8 +98,8 @@ func (h *holds) enter() (lost context.Context, err error) {
 	return h.leadership.lost, nil
 }
 
-// leave releases a slot. When the last held request leaves, it stops the leadership watch.
-func (h *holds) leave() {
+// release releases a slot. When the last held request leaves, it stops the leadership watch.
+func (h *heldRequests) release() {
 	h.mu.Lock()
 	h.n--
 	watch := h.leadership
@@ -124,7 +124,7 @@ func watchLeadership(n Node) *leadershipWatch {
 		defer w.stop()
 		tick := time.NewTicker(leadershipCheckInterval)
 		defer tick.Stop()
-		for leads(n.Status(), began.Term) {
+		for leadsInTerm(n.Status(), began.Term) {
 			select {
 			case <-w.lost.Done():
 				return
@@ -135,4 +135,4 @@ func watchLeadership(n Node) *leadershipWatch {
 	return w
 }
 
-func leads(s node.Status, term uint64) bool { return s.IsLeader && s.Term == term }
+func leadsInTerm(s node.Status, term uint64) bool { return s.IsLeader && s.Term == term }

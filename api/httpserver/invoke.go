@@ -13,13 +13,13 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// invokedKey is the context key under which [Call.Invoke] stores the caller of the outer request.
-type invokedKey struct{}
+// outerCallerKey is the context key under which [Call.Invoke] stores the caller of the outer request.
+type outerCallerKey struct{}
 
 // admit authenticates the caller. An internal GET request made by [Call.Invoke] does not count toward the rate limit, because
 // the outer request has already been counted.
 func (c *Call) admit(r *Route) (access.Caller, error) {
-	if outer, invoked := c.Context().Value(invokedKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
+	if outer, invoked := c.Context().Value(outerCallerKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
 		return c.server.gate.AdmitAgain(c.Request(), r.access.Rule, outer)
 	}
 	return c.server.gate.Admit(c.Request(), r.access.Rule, r.servedBy == WithoutState)
@@ -42,7 +42,7 @@ func (c *Call) InvokeContext(ctx context.Context, method, target string, body, i
 		}
 	}
 	outer := c.Request()
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, invokedKey{}, c.Caller), method, target, bytes.NewReader(data))
+	r, err := http.NewRequestWithContext(context.WithValue(ctx, outerCallerKey{}, c.Caller), method, target, bytes.NewReader(data))
 	if err != nil {
 		return problem.New(problem.NotFound, "no such path")
 	}

@@ -28,7 +28,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	}
 	held := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_http_held_requests", Help: "Held requests, which wait for keys.",
-	}, func() float64 { return float64(s.holds.held()) })
+	}, func() float64 { return float64(s.holds.count()) })
 	open := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_http_connections", Help: "Open connections.",
 	}, s.connections.count)
@@ -50,7 +50,7 @@ type series struct {
 	duration prometheus.Observer
 }
 
-func (m *metrics) request(r *Route, status int, took time.Duration) {
+func (m *metrics) observeRequest(r *Route, status int, took time.Duration) {
 	found, ok := m.series.Load(seriesKey{r, status})
 	if !ok {
 		found = series{m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)), m.duration.WithLabelValues(r.Path, r.Method)}

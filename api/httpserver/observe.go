@@ -19,11 +19,11 @@ import (
 func (c *Call) observe(answer func(*Call) error) {
 	start := time.Now()
 	span := c.server.beginSpan(c.echo)
-	if err := c.recovered(answer); err != nil {
+	if err := c.recoverPanic(answer); err != nil {
 		c.fail(err)
 	}
 	took := time.Since(start)
-	c.server.metrics.request(c.route, c.echo.Response().Status, took)
+	c.server.metrics.observeRequest(c.route, c.echo.Response().Status, took)
 	c.logRequest(took)
 	c.endSpan(span)
 }
@@ -43,7 +43,7 @@ func (c *Call) logRequest(took time.Duration) {
 	}
 	attributes := []slog.Attr{
 		slog.String("request_id", c.id), slog.String("method", r.Method), slog.String("route", r.Path),
-		slog.Int("code", c.echo.Response().Status), slog.Duration("took", took), slog.String("caller", c.admitted),
+		slog.Int("code", c.echo.Response().Status), slog.Duration("took", took), slog.String("caller", c.callerName),
 	}
 	if id := tracing.TraceID(request.Context()); id != "" {
 		attributes = append(attributes, slog.String("trace_id", id))
@@ -75,8 +75,8 @@ func (c *Call) endSpan(span trace.Span) {
 		attribute.String("http.request.method", r.Method), attribute.String("http.route", r.Path),
 		attribute.Int("http.response.status_code", status), attribute.String("keysteward.request_id", c.id),
 	)
-	if c.admitted != "" {
-		span.SetAttributes(attribute.String("keysteward.caller", c.admitted))
+	if c.callerName != "" {
+		span.SetAttributes(attribute.String("keysteward.caller", c.callerName))
 	}
 	if status >= http.StatusInternalServerError {
 		span.SetStatus(codes.Error, http.StatusText(status))

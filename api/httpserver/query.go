@@ -18,9 +18,9 @@ const (
 	maxLimit     = 10_000
 )
 
-// knownQuery rejects unknown and repeated parameters: a misspelled `confirmStopped` must not be
+// parseKnownQuery rejects unknown and repeated parameters: a misspelled `confirmStopped` must not be
 // ignored.
-func knownQuery(u *url.URL, known, lists []string) (url.Values, error) {
+func parseKnownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
 		return nil, problem.New(problem.InvalidField, "malformed query")

@@ -20,7 +20,7 @@ const (
 // barrierTimeout is how long a read waits for this node to confirm that it is still the leader.
 const barrierTimeout = 10 * time.Second
 
-func (c *Call) read(byDefault string) error {
+func (c *Call) selectView(byDefault string) error {
 	consistency := byDefault
 	if c.Query.Has(consistencyParam) {
 		consistency = c.Query.Get(consistencyParam)
@@ -31,10 +31,10 @@ func (c *Call) read(byDefault string) error {
 		return nil
 	case "linearizable":
 		c.leads()
-		if err := c.confirm(Node.ReadBarrier); err != nil {
+		if err := c.confirmLeadership(Node.ReadBarrier); err != nil {
 			return err
 		}
-		c.use(c.Node().View(), 0)
+		c.setView(c.Node().View(), 0)
 		return nil
 	}
 	return problem.BadField(consistencyParam, "%s must be linearizable or stale", problem.Quote(consistency))
@@ -45,7 +45,7 @@ func (c *Call) read(byDefault string) error {
 // never older than reported.
 func (c *Call) readStale() {
 	age := AgeMs(c.Node())
-	c.use(c.Node().View(), age)
+	c.setView(c.Node().View(), age)
 }
 
 // AgeMs returns the milliseconds since the node's last contact with a leader, or -1 if there was none.
@@ -56,7 +56,7 @@ func AgeMs(n Node) int64 {
 	return -1
 }
 
-func (c *Call) use(view *fsm.View, ageMs int64) {
+func (c *Call) setView(view *fsm.View, ageMs int64) {
 	c.View = view
 	c.AgeMs = ageMs
 	h := c.echo.Response().Header()
@@ -65,13 +65,13 @@ func (c *Call) use(view *fsm.View, ageMs int64) {
 }
 
 // Barrier confirms that this node is still the leader and that its state is up to date. It gives up after barrierTimeout.
-func (c *Call) Barrier() error { return c.confirm(Node.Barrier) }
+func (c *Call) Barrier() error { return c.confirmLeadership(Node.Barrier) }
 
 // ReadBarrier confirms that this node is still the leader and has applied all committed entries. It usually adds no log entry.
 // Use [Call.Barrier] instead if the result of the read leads to a change.
-func (c *Call) ReadBarrier() error { return c.confirm(Node.ReadBarrier) }
+func (c *Call) ReadBarrier() error { return c.confirmLeadership(Node.ReadBarrier) }
 
-func (c *Call) confirm(barrier func(Node, context.Context) error) error {
+func (c *Call) confirmLeadership(barrier func(Node, context.Context) error) error {
 	bounded, cancel := context.WithTimeout(c.Context(), barrierTimeout)
 	defer cancel()
 	err := barrier(c.Node(), bounded)

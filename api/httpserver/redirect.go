@@ -48,9 +48,9 @@ func (c *Call) prepareRead(by servedBy) error {
 		}
 		return nil
 	case Reads:
-		return c.read("linearizable")
+		return c.selectView("linearizable")
 	case StaleReads:
-		return c.read("stale")
+		return c.selectView("stale")
 	case LocalState:
 		c.readStale()
 		return nil
@@ -73,20 +73,20 @@ func (c *Call) leads() bool {
 // redirectToLeader returns a redirect to the leader (HTTP 307), or a "no leader" problem if no
 // leader is ready.
 func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
-	st := s.cfg.Node.Status()
+	status := s.cfg.Node.Status()
 	switch {
-	case st.LeaderID == "" && st.ElectedID != "" && !st.IsLeader:
+	case status.LeaderID == "" && status.ElectedID != "" && !status.IsLeader:
 		return problem.New(problem.NoLeader,
-			"node %s was elected but has no leadership session: see its /readyz", st.ElectedID)
-	case st.IsLeader || st.LeaderID == "" || st.LeaderID == st.NodeID:
+			"node %s was elected but has no leadership session: see its /readyz", status.ElectedID)
+	case status.IsLeader || status.LeaderID == "" || status.LeaderID == status.NodeID:
 		return problem.New(problem.NoLeader, "no leader is ready")
-	case st.LeaderAPI == "":
+	case status.LeaderAPI == "":
 		return problem.New(problem.NoLeader,
-			"leader %s has not announced its API address yet", st.LeaderID)
+			"leader %s has not announced its API address yet", status.LeaderID)
 	}
 	p := problem.New(problem.NotLeader,
 		"the leader is node %s: repeat the request at the URL in Location, "+
-			"or avoid the redirect with the header %s: true", st.LeaderID, wire.ForwardHeader)
-	p.Location = st.LeaderAPI + r.URL.RequestURI()
+			"or avoid the redirect with the header %s: true", status.LeaderID, wire.ForwardHeader)
+	p.Location = status.LeaderAPI + r.URL.RequestURI()
 	return p
 }

@@ -38,9 +38,9 @@ func (s *Server) newCall(e echo.Context, r *Route) *Call {
 	return &Call{server: s, echo: e, route: r, id: id}
 }
 
-// recovered turns a panic into an internal error. If the panic value is neither an error nor a string, only its type is
+// recoverPanic turns a panic into an internal error. If the panic value is neither an error nor a string, only its type is
 // logged, because the value may contain secrets.
-func (c *Call) recovered(answer func(*Call) error) (err error) {
+func (c *Call) recoverPanic(answer func(*Call) error) (err error) {
 	defer func() {
 		v := recover()
 		if v == nil {

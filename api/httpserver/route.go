@@ -15,14 +15,14 @@ import (
 
 // Route is an operation of openapi.yaml.
 type Route struct {
-	Method   string
-	Path     string
-	access   Access
-	servedBy servedBy
-	Query    []string
-	lists    []string
-	handle   func(*Call) (Answer, error)
-	onError  func(*Call, *problem.Problem) (Answer, error)
+	Method     string
+	Path       string
+	access     Access
+	servedBy   servedBy
+	Query      []string
+	listParams []string
+	handle     func(*Call) (Answer, error)
+	onError    func(*Call, *problem.Problem) (Answer, error)
 	// forwarded makes a follower fetch the leader's answer instead of redirecting the caller.
 	forwarded bool
 	// needsNetwork and anyNetwork are set by [OnOwnNetwork] and [Route.OnAnyNetwork].
@@ -43,7 +43,7 @@ func (r Route) Roles() []access.Role { return slices.Clone(r.access.Roles) }
 // WithLists adds query parameters that can be repeated.
 func (r Route) WithLists(names ...string) Route {
 	r.Query = slices.Concat(r.Query, names)
-	r.lists = names
+	r.listParams = names
 	return r
 }
 
@@ -166,7 +166,7 @@ func (c *Call) serve() error {
 		return err
 	}
 	c.Caller = caller
-	c.admitted = caller.Name
+	c.callerName = caller.Name
 	release, err := c.reserveMemory()
 	if err != nil {
 		return err
@@ -176,13 +176,13 @@ func (c *Call) serve() error {
 		return err
 	}
 	if r.servedBy != WithoutState { // Probes and scrapers may send any parameters.
-		c.Query, err = knownQuery(c.Request().URL, r.Query, r.lists)
+		c.Query, err = parseKnownQuery(c.Request().URL, r.Query, r.listParams)
 		if err != nil {
 			return err
 		}
 	}
 	if err := c.prepareRead(r.servedBy); err != nil {
-		if errors.Is(err, node.ErrNotLeader) && c.forwards() {
+		if errors.Is(err, node.ErrNotLeader) && c.shouldForward() {
 			return c.forward()
 		}
 		return err
@@ -198,8 +198,8 @@ func (c *Call) serve() error {
 		return err
 	}
 	a, err := c.handle()
-	if isForLeader(err) && c.forwards() {
-		return leaderChanged() // The handler has consumed the body, so it is too late to forward.
+	if isForLeader(err) && c.shouldForward() {
+		return leaderChangedError() // The handler has consumed the body, so it is too late to forward.
 	}
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// ErrPlainHTTP is returned if the API would be reachable from other machines without TLS.
+// ErrPlainHTTP is returned if the API would be reachable from other hosts without TLS.
 var ErrPlainHTTP = errors.New("plain HTTP is for loopback addresses only")
 
 const (
@@ -57,7 +57,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Conf
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 		ErrorLog:          slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
-	limited := s.connections.limitOf(server, ln)
+	limited := s.connections.limitListener(server, ln)
 	served := make(chan error, 1)
 	go func() { served <- tlsport.Serve(server, limited, tlsConfig, outside.CipherSuites(), s.cfg.Logger) }()
 	select {

@@ -84,13 +84,13 @@ type Server struct {
 	gate    *access.Gate
 	echo    *echo.Echo
 	metrics *metrics
-	holds   *holds
+	holds   *heldRequests
 	// connections applies one limit to all listeners together.
-	connections  *connections
+	connections  *connectionLimiter
 	forwardSlots forwardSlots
 	Routes       []Route
-	// guarded is the lock of [Call.Guard].
-	guarded chan struct{}
+	// guardLock is the lock of [Call.Guard].
+	guardLock chan struct{}
 }
 
 // New creates a server for the routes. The gate authenticates and authorizes every request.
@@ -102,8 +102,8 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 		cfg.MaxHeld = DefaultMaxHeld
 	}
 	s := &Server{
-		cfg: cfg, gate: gate, Routes: routes, holds: newHolds(cfg.Node, cfg.MaxHeld), connections: newConnections(cfg.MaxConnections),
-		guarded: make(chan struct{}, 1), forwardSlots: newForwardSlots(cfg.MaxConnections),
+		cfg: cfg, gate: gate, Routes: routes, holds: newHeldRequests(cfg.Node, cfg.MaxHeld), connections: newConnectionLimiter(cfg.MaxConnections),
+		guardLock: make(chan struct{}, 1), forwardSlots: newForwardSlots(cfg.MaxConnections),
 	}
 	var err error
 	s.metrics, err = newMetrics(s)

@@ -23,7 +23,7 @@ func Decode[T any](data []byte) (*T, error) {
 	body := new(T)
 	strict, err := kjson.UnmarshalStrict(data, body)
 	if err != nil {
-		if err := wellFormed(data, problem.MalformedBody); err != nil {
+		if err := checkWellFormed(data, problem.MalformedBody); err != nil {
 			return nil, err
 		}
 	}
@@ -31,16 +31,16 @@ func Decode[T any](data []byte) (*T, error) {
 	case bytes.TrimSpace(data)[0] != '{':
 		return nil, problem.New(problem.MalformedBody, "expected a JSON object")
 	case encoding:
-		return nil, problem.BadField(undecoded(data, body), "not base64 (RFC 4648, section 4, with padding)")
+		return nil, problem.BadField(invalidBase64Path(data, body), "not base64 (RFC 4648, section 4, with padding)")
 	case err != nil:
-		return nil, wrongType(err)
+		return nil, fieldTypeProblem(err)
 	case len(strict) > 0:
-		return nil, wrongName(strict[0])
+		return nil, fieldNameProblem(strict[0])
 	}
 	return body, nil
 }
 
-func wrongName(err error) error {
+func fieldNameProblem(err error) error {
 	field, ok := errors.AsType[kjson.FieldError](err)
 	switch {
 	case !ok:
@@ -51,9 +51,9 @@ func wrongName(err error) error {
 	return problem.BadField(problem.QuoteName(field.FieldPath()), "unknown field")
 }
 
-// undecoded returns the path of the field that has invalid base64, because the decoder's error does not include the path. It
+// invalidBase64Path returns the path of the field that has invalid base64, because the decoder's error does not include the path. It
 // finds the field by looking for a value that is a string in data but null in the decoded body.
-func undecoded(data []byte, body any) string {
+func invalidBase64Path(data []byte, body any) string {
 	var given, got map[string]json.RawMessage
 	decoded, err := json.Marshal(body)
 	if err != nil || json.Unmarshal(data, &given) != nil || json.Unmarshal(decoded, &got) != nil {
@@ -63,7 +63,7 @@ func undecoded(data []byte, body any) string {
 		if string(got[name]) == "null" && bytes.HasPrefix(given[name], []byte(`"`)) {
 			return name
 		}
-		if inner := undecoded(given[name], got[name]); inner != "" {
+		if inner := invalidBase64Path(given[name], got[name]); inner != "" {
 			return name + "." + inner
 		}
 	}
@@ -86,8 +86,8 @@ func EmptyBody() error {
 	return problem.New(problem.MalformedBody, "empty body: expected a JSON object")
 }
 
-// wellFormed returns a problem of the given kind unless data is exactly one JSON value.
-func wellFormed(data []byte, kind problem.Kind) error {
+// checkWellFormed returns a problem of the given kind unless data is exactly one JSON value.
+func checkWellFormed(data []byte, kind problem.Kind) error {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return EmptyBody()
 	}
@@ -105,8 +105,8 @@ func wellFormed(data []byte, kind problem.Kind) error {
 	return nil
 }
 
-// wrongType converts a decoding error to a problem. The JSON must already be known to be syntactically valid.
-func wrongType(err error) error {
+// fieldTypeProblem converts a decoding error to a problem. The JSON must already be known to be syntactically valid.
+func fieldTypeProblem(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if !errors.As(err, &wrong) {
 		return problem.New(problem.MalformedBody, "unexpected body: %v", textfile.JSONError(err, nil))

@@ -20,29 +20,29 @@ import (
 // member. A null value counts as absent, because some clients send null for absent members. Names match in any letter case,
 // as in EMCO.
 type Object struct {
-	path    string // path precedes member names in errors. It is empty or ends with a dot.
-	members map[string]json.RawMessage
-	wrong   *error
+	path     string // path precedes member names in errors. It is empty or ends with a dot.
+	members  map[string]json.RawMessage
+	firstErr *error
 }
 
 // Parse reads a text with one JSON object.
 func Parse(data []byte) (*Object, error) {
 	data = Unmarked(data)
-	if err := wellFormed(data, problem.MalformedJSON); err != nil {
+	if err := checkWellFormed(data, problem.MalformedJSON); err != nil {
 		return nil, err
 	}
 	if !utf8.Valid(data) {
 		return nil, problem.New(problem.MalformedJSON, "invalid JSON: not UTF-8")
 	}
-	o := &Object{wrong: new(error)}
-	if !o.open(data) {
+	o := &Object{firstErr: new(error)}
+	if !o.parse(data) {
 		return nil, problem.New(problem.MalformedBody, "expected a JSON object")
 	}
 	return o, o.Finish(false)
 }
 
-// open parses raw and stores its members in o. It returns false if raw is not a JSON object.
-func (o *Object) open(raw json.RawMessage) bool {
+// parse parses raw and stores its members in o. It returns false if raw is not a JSON object.
+func (o *Object) parse(raw json.RawMessage) bool {
 	o.members = make(map[string]json.RawMessage)
 	d := json.NewDecoder(bytes.NewReader(raw))
 	if first, err := d.Token(); err != nil || first != json.Delim('{') {
@@ -55,7 +55,7 @@ func (o *Object) open(raw json.RawMessage) bool {
 		if err != nil || !isName || d.Decode(&value) != nil {
 			return false // This cannot happen, because the text is valid JSON.
 		}
-		if _, twice := o.members[name]; twice {
+		if _, isDuplicate := o.members[name]; isDuplicate {
 			o.Fail(problem.QuoteName(name), "duplicate")
 		}
 		o.members[name] = value
@@ -65,8 +65,8 @@ func (o *Object) open(raw json.RawMessage) bool {
 
 // Fail records an error for the named member. It does nothing if an error has already been recorded.
 func (o *Object) Fail(name, format string, args ...any) {
-	if *o.wrong == nil {
-		*o.wrong = problem.BadField(o.path+name, format, args...)
+	if *o.firstErr == nil {
+		*o.firstErr = problem.BadField(o.path+name, format, args...)
 	}
 }
 
@@ -75,7 +75,7 @@ func (o *Object) Finish(strict bool) error {
 	if strict && len(o.members) > 0 {
 		o.Fail(problem.QuoteName(slices.Min(slices.Collect(maps.Keys(o.members)))), "unknown field")
 	}
-	return *o.wrong
+	return *o.firstErr
 }
 
 // Has reports whether there is a member of this name.
@@ -167,8 +167,8 @@ func (o *Object) FlagOr(name string, fallback bool) bool {
 // Object reads a nested object. It returns an empty object if the member is absent.
 func (o *Object) Object(name string) *Object {
 	_, raw := o.Take(name)
-	inner := &Object{path: o.path + name + ".", wrong: o.wrong}
-	if raw != nil && !inner.open(raw) {
+	inner := &Object{path: o.path + name + ".", firstErr: o.firstErr}
+	if raw != nil && !inner.parse(raw) {
 		o.Fail(name, "expected an object")
 	}
 	return inner
@@ -183,8 +183,8 @@ func (o *Object) List(name string, most int) []*Object {
 	}
 	list := make([]*Object, len(texts))
 	for i, text := range texts {
-		list[i] = &Object{path: fmt.Sprintf("%s%s[%d].", o.path, name, i), wrong: o.wrong}
-		list[i].open(json.RawMessage(text))
+		list[i] = &Object{path: fmt.Sprintf("%s%s[%d].", o.path, name, i), firstErr: o.firstErr}
+		list[i].parse(json.RawMessage(text))
 	}
 	return list
 }
@@ -198,9 +198,9 @@ func (o *Object) Objects(name string) []string {
 	}
 	var texts []string
 	for i, v := range values {
-		inner := &Object{path: fmt.Sprintf("%s%s[%d].", o.path, name, i), wrong: o.wrong}
+		inner := &Object{path: fmt.Sprintf("%s%s[%d].", o.path, name, i), firstErr: o.firstErr}
 		var text bytes.Buffer
-		if !inner.open(v) || json.Compact(&text, v) != nil {
+		if !inner.parse(v) || json.Compact(&text, v) != nil {
 			o.Fail(fmt.Sprintf("%s[%d]", name, i), "expected an object")
 		}
 		texts = append(texts, text.String())
@@ -215,8 +215,8 @@ func (o *Object) ObjectMap() iter.Seq2[string, *Object] {
 	}
 	return func(yield func(string, *Object) bool) {
 		for _, name := range slices.Sorted(maps.Keys(o.members)) {
-			inner := &Object{path: o.path + problem.QuoteName(name) + ".", wrong: o.wrong}
-			if !inner.open(o.members[name]) {
+			inner := &Object{path: o.path + problem.QuoteName(name) + ".", firstErr: o.firstErr}
+			if !inner.parse(o.members[name]) {
 				o.Fail(problem.QuoteName(name), "expected an object")
 			}
 			delete(o.members, name)

@@ -38,15 +38,15 @@ func IsSubdomain(name string) bool {
 }
 
 func isPart(s string) bool {
-	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, func(r rune) bool { return !inLabels(r) })
+	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, func(r rune) bool { return !isLabelRune(r) })
 }
 
-func inLabels(r rune) bool { return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '-' }
+func isLabelRune(r rune) bool { return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '-' }
 
 // IsPodUID reports whether a text is a valid pod UID. [PodUIDWanted] describes the rule.
 func IsPodUID(uid string) bool {
 	return uid != "" && len(uid) <= maxPodUID && !strings.ContainsFunc(uid, func(r rune) bool {
-		return !inLabels(r) && (r < 'A' || r > 'Z') && r != '.' && r != '_'
+		return !isLabelRune(r) && (r < 'A' || r > 'Z') && r != '.' && r != '_'
 	})
 }
 

@@ -81,9 +81,9 @@ const (
 
 // auditFilter returns a function that matches audit records against the query parameters "action", "caller" and "object".
 func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
-	for name, most := range map[string]int{"action": maxAction, "caller": maxFilter, "object": maxFilter} {
-		if v := c.Query.Get(name); c.Query.Has(name) && (v == "" || len(v) > most) {
-			return nil, problem.BadField(name, "expected 1 to %d bytes", most)
+	for name, maxLength := range map[string]int{"action": maxAction, "caller": maxFilter, "object": maxFilter} {
+		if v := c.Query.Get(name); c.Query.Has(name) && (v == "" || len(v) > maxLength) {
+			return nil, problem.BadField(name, "expected 1 to %d bytes", maxLength)
 		}
 	}
 	action := c.Query.Get("action")

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// maxSnapshots limits concurrent backups, because each one keeps its version of the state in memory.
-	maxSnapshots = 2
+	// maxConcurrentBackups limits concurrent backups, because each one keeps its version of the state in memory.
+	maxConcurrentBackups = 2
 	// stallTimeout is how long the transfer of a backup, in either direction, may make no progress.
 	stallTimeout = time.Minute
 	// listTimeout limits the time for reading the manifests of stored backups, so that the client gets a partial answer instead
@@ -31,11 +31,11 @@ const (
 	listTimeout = 20 * time.Second
 )
 
-// getSnapshot streams a backup. The secrets in a backup are encrypted, so it does not count as a disclosure of keys.
+// downloadBackup streams a backup. The secrets in a backup are encrypted, so it does not count as a disclosure of keys.
 //
 // The leader writes an audit record before it sends the first byte. If the caller asks for a stale read, any other node can
 // also create a backup, even if there is no leader. Such a node cannot write audit records, so it only logs a message.
-func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())
 	if err != nil {
@@ -44,17 +44,17 @@ func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	head := c.Request().Method == http.MethodHead
 	if !head {
 		select {
-		case s.snapshots <- struct{}{}:
+		case s.backupSlots <- struct{}{}:
 		default:
-			return httpserver.Answer{}, problem.New(problem.Overloaded, "%d backups are already in progress: retry later", maxSnapshots)
+			return httpserver.Answer{}, problem.New(problem.Overloaded, "%d backups are already in progress: retry later", maxConcurrentBackups)
 		}
 		if err := recordBackup(c, &b.Manifest); err != nil {
-			<-s.snapshots
+			<-s.backupSlots
 			return httpserver.Answer{}, err
 		}
 	}
 	a := httpserver.Stream(backup.MediaType, func(w io.Writer) error {
-		defer func() { <-s.snapshots }()
+		defer func() { <-s.backupSlots }()
 		n, err := b.WriteTo(&deadlineWriter{out: w, deadlines: http.NewResponseController(c.Response())})
 		c.Log().Info("backup sent", "file", b.Manifest.FileID, "index", b.Manifest.Index, "bytes", n, "whole", err == nil)
 		return err
@@ -106,29 +106,29 @@ func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.Backups == nil {
 		return httpserver.OK(w), nil
 	}
-	st := s.cfg.Backups()
-	w = BackupsOf(w.Node, st)
+	status := s.cfg.Backups()
+	w = BackupsOf(w.Node, status)
 	if allClusters {
-		w.Files, w.FilesError = backupFiles(c.Context(), st.Store, schedule.AllClusters)
+		w.Files, w.FilesError = backupFiles(c.Context(), status.Store, schedule.AllClusters)
 	} else if withFiles {
-		w.Files, w.FilesError = backupFiles(c.Context(), st.Store, c.Node().View().Meta().GetClusterId())
+		w.Files, w.FilesError = backupFiles(c.Context(), status.Store, c.Node().View().Meta().GetClusterId())
 	}
 	return httpserver.OK(w), nil
 }
 
 // BackupsOf converts the status of a node's scheduled backups to its form in the API.
-func BackupsOf(nodeID string, st schedule.Status) wire.Backups {
+func BackupsOf(nodeID string, status schedule.Status) wire.Backups {
 	w := wire.Backups{Node: nodeID}
 	w.Scheduled = true
-	w.To = st.To
-	w.EverySeconds = int64(st.Every / time.Second)
-	w.Keep = int64(st.Keep)
-	w.Next = st.Next
-	w.Ahead = st.Ahead
-	w.Failures = int64(st.Failures)
-	w.Reason = wire.Reason{Code: st.Code, Detail: st.Detail}
-	if st.Last.Name != "" {
-		w.Last = wire.ScheduledBackup{Name: st.Last.Name, MadeAt: st.Last.MadeAt, Bytes: st.Last.Bytes}
+	w.To = status.To
+	w.EverySeconds = int64(status.Every / time.Second)
+	w.Keep = int64(status.Keep)
+	w.Next = status.Next
+	w.Ahead = status.Ahead
+	w.Failures = int64(status.Failures)
+	w.Reason = wire.Reason{Code: status.Code, Detail: status.Detail}
+	if status.Last.Name != "" {
+		w.Last = wire.ScheduledBackup{Name: status.Last.Name, MadeAt: status.Last.MadeAt, Bytes: status.Last.Bytes}
 	}
 	return w
 }

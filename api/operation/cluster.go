@@ -13,13 +13,13 @@ import (
 
 // getCluster describes the cluster as this node sees it.
 func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
-	st := c.Node().Status()
+	status := c.Node().Status()
 	w := wire.Cluster{
 		ClusterID: c.View.Meta().GetClusterId(),
-		Leader:    st.LeaderID, Term: httpserver.Int(st.Term),
-		FailureTolerance: st.FailureTolerance(),
+		Leader:    status.LeaderID, Term: httpserver.Int(status.Term),
+		FailureTolerance: status.FailureTolerance(),
 		FeatureLevel:     int(c.View.Meta().GetFeatureLevel()),
-		Nodes:            make([]wire.Node, 0, len(st.Peers)),
+		Nodes:            make([]wire.Node, 0, len(status.Peers)),
 	}
 	if c.Caller.Role == access.RoleUser && c.Caller.Person != nil {
 		// That can be everyone in a company. They need the cluster's ID, and no members, because followers forward for them.
@@ -29,7 +29,7 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	if view := c.View; view.RestoreOpen() {
 		w.Restore = s.restoreOf(view)
 	}
-	for _, p := range st.Peers {
+	for _, p := range status.Peers {
 		n := wire.Node{
 			ID: p.ID, API: p.API, Raft: p.Raft, Voter: p.Voter, Role: wire.NodeRoleNonvoter,
 			Waiting: p.Waiting(), Lag: max(p.Lag, -1), Terms: p.DepositSettings, Silent: p.Silent, Sealed: p.Sealed, LowDisk: p.LowDisk,
@@ -40,7 +40,7 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		if p.Voter {
 			n.Role = wire.NodeRoleVoter
 		}
-		if p.ID == st.NodeID && s.cfg.DepositEvents != nil {
+		if p.ID == status.NodeID && s.cfg.DepositEvents != nil {
 			n.DepositEvents = s.cfg.DepositEvents()
 		}
 		w.Nodes = append(w.Nodes, n)

@@ -41,7 +41,7 @@ func (s *Service) promoteMember(c *httpserver.Call) (httpserver.Answer, error) {
 	})
 }
 
-func (s *Service) transfer(c *httpserver.Call, body wire.Transfer) (httpserver.Answer, error) {
+func (s *Service) transferLeadership(c *httpserver.Call, body wire.Transfer) (httpserver.Answer, error) {
 	return s.changeMembers(c, func(ctx context.Context, by node.Requester) (httpserver.Answer, error) {
 		leader, err := s.cfg.Members.Transfer(ctx, by, body.To)
 		return httpserver.OK(wire.Transferred{Leader: leader}), err

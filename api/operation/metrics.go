@@ -26,8 +26,8 @@ var (
 	descReady     = gauge.Desc("ready", "1 while a readiness check succeeds.", "check")
 	descRestore   = gauge.Desc("restore_open",
 		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
-	descLacking = gauge.Desc("restore_missing", "Checks that must end before a restore can be confirmed, by kind.", "code")
-	descBuild   = gauge.Desc("build_info", "1, with the program version as a label.", "version")
+	descRestoreMissing = gauge.Desc("restore_missing", "Checks that must end before a restore can be confirmed, by kind.", "code")
+	descBuild          = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 
 // nodeCollector reads the node's status and state at each scrape.
@@ -41,7 +41,7 @@ type nodeCollector struct {
 func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance, descAudit, descAuditKept,
-		descTokens, descFeatures, descReady, descRestore, descLacking, descBuild,
+		descTokens, descFeatures, descReady, descRestore, descRestoreMissing, descBuild,
 	} {
 		ch <- d
 	}
@@ -57,7 +57,7 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	_, isSealed := c.sealed()
 	send(descTime, float64(m.GetClusterTimeMs())/1000)
 	send(descSealed, gauge.OneIf(isSealed))
-	outdated, age := sealAges(m)
+	outdated, age := dataKeyStats(m)
 	send(descDataKey, age)
 	send(descOutdated, outdated)
 	send(descLeader, gauge.OneIf(status.IsLeader))
@@ -84,13 +84,13 @@ func collectRestore(view *fsm.View, send gauge.Tell) {
 		lacking[m.Code]++
 	}
 	for code, n := range lacking {
-		send(descLacking, float64(n), code)
+		send(descRestoreMissing, float64(n), code)
 	}
 }
 
-// sealAges returns how many secrets are still encrypted with a previous data key, and the age of the current data key in
+// dataKeyStats returns how many secrets are still encrypted with a previous data key, and the age of the current data key in
 // seconds.
-func sealAges(m *fsmpb.Meta) (outdated, age float64) {
+func dataKeyStats(m *fsmpb.Meta) (outdated, age float64) {
 	s := m.GetSeal()
 	for _, t := range s.GetVersions() {
 		if t.GetVersion() < s.GetCurrentVersion() {

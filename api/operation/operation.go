@@ -82,22 +82,22 @@ type Seal interface {
 type Service struct {
 	cfg    Config
 	server httpserver.Config
-	// restAfterProof is how long keystores and exports wait after a restore is confirmed. It is measured in cluster time.
-	restAfterProof time.Duration
-	// snapshots limits concurrent backups.
-	snapshots chan struct{}
-	// profiling limits concurrent CPU profiles and traces.
-	profiling chan struct{}
+	// quarantineAfterProof is how long keystores and exports wait after a restore is confirmed. It is measured in cluster time.
+	quarantineAfterProof time.Duration
+	// backupSlots limits concurrent backups.
+	backupSlots chan struct{}
+	// profileSlots limits concurrent CPU profiles and traces.
+	profileSlots chan struct{}
 }
 
 // New creates the service and registers the metrics of the node.
-func New(cfg Config, server httpserver.Config, restAfterProof time.Duration) (*Service, error) {
+func New(cfg Config, server httpserver.Config, quarantineAfterProof time.Duration) (*Service, error) {
 	if cfg.Notes == nil {
 		cfg.Notes = func() []node.Check { return nil }
 	}
 	s := &Service{
-		cfg: cfg, server: server, restAfterProof: restAfterProof,
-		snapshots: make(chan struct{}, maxSnapshots), profiling: make(chan struct{}, 1),
+		cfg: cfg, server: server, quarantineAfterProof: quarantineAfterProof,
+		backupSlots: make(chan struct{}, maxConcurrentBackups), profileSlots: make(chan struct{}, 1),
 	}
 	return s, server.Registry.Register(&nodeCollector{node: server.Node, sealed: server.Sealed, version: cfg.Version})
 }
@@ -145,20 +145,20 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/tokens/{id}/confirm", admins.NoSessions(), onLeader, s.confirmToken),
 		op(get, "/v1/restore", readers.WithSessions(), reads, s.getRestore),
 		op(post, "/v1/restore/confirm", admins.WithSessions(), onLeader, httpserver.WithBody(s.confirmRestore)),
-		op(get, "/v1/seal", readers.WithSessions(), localState, s.getSeal),
-		op(post, "/v1/seal/verify", changers.WithSessions(), localState, s.verifySeal),
-		op(post, "/v1/seal/rotate", admins.WithSessions(), onLeader, s.rotateSeal),
-		op(post, "/v1/seal/keys", admins.NoSessions(), onLeader, httpserver.WithBody(s.addSealKey)),
-		op(del, "/v1/seal/keys/{id}", admins.NoSessions(), onLeader, s.removeSealKey, "force"),
-		op(get, "/v1/snapshot", admins.NoSessions(), reads, s.getSnapshot),
-		op(put, "/v1/snapshot", admins.NoSessions(), onLeader, s.putSnapshot, restoreParams...),
+		op(get, "/v1/seal", readers.WithSessions(), localState, s.getKeyring),
+		op(post, "/v1/seal/verify", changers.WithSessions(), localState, s.verifyKEKs),
+		op(post, "/v1/seal/rotate", admins.WithSessions(), onLeader, s.rotateDataKey),
+		op(post, "/v1/seal/keys", admins.NoSessions(), onLeader, httpserver.WithBody(s.addKEK)),
+		op(del, "/v1/seal/keys/{id}", admins.NoSessions(), onLeader, s.removeKEK, "force"),
+		op(get, "/v1/snapshot", admins.NoSessions(), reads, s.downloadBackup),
+		op(put, "/v1/snapshot", admins.NoSessions(), onLeader, s.restoreUpload, restoreParams...),
 		op(get, "/v1/backups", readers.WithSessions(), onLeader, s.getBackups, "files", "allClusters"),
 		op(post, "/v1/backups/{name}/restore", admins.NoSessions(), onLeader, s.restoreStored, restoreParams...),
 		op(get, "/v1/cluster", clusterReaders.WithSessions(), localState, s.getCluster),
 		op(post, "/v1/cluster/members", admins.NoSessions(), onLeader, httpserver.WithBody(s.addMember)),
 		op(del, "/v1/cluster/members/{id}", admins.NoSessions(), onLeader, s.removeMember, "force"),
 		op(post, "/v1/cluster/members/{id}/promote", admins.NoSessions(), onLeader, s.promoteMember),
-		op(post, "/v1/cluster/transfer", admins.WithSessions(), onLeader, httpserver.WithBody(s.transfer)),
+		op(post, "/v1/cluster/transfer", admins.WithSessions(), onLeader, httpserver.WithBody(s.transferLeadership)),
 		op(put, "/v1/cluster/network", admins.NoSessions(), onLeader, httpserver.WithBody(s.setNetwork)),
 		op(get, "/livez", httpserver.Public, withoutState, livez),
 		op(get, "/readyz", httpserver.Public, withoutState, s.readyz),

@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// snapshotProfiles are the profiles that are returned at once, without a recording period. The "block" and "mutex" profiles
-// are empty without --profile-contention. The "cmdline" profile is left out, because only the owner of the machine should
+// instantProfiles are the profiles that are returned at once, without a recording period. The "block" and "mutex" profiles
+// are empty without --profile-contention. The "cmdline" profile is left out, because only the owner of the host should
 // see the flags.
-var snapshotProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
+var instantProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
 
 // maxProfileTime is the longest recording period. It is shorter than the write timeout of the server.
 const maxProfileTime = time.Minute
@@ -34,28 +34,28 @@ func (s *Service) profiles(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	name := c.Param("profile")
 	seconds := c.Request().URL.Query().Get("seconds")
-	takers := map[string]http.HandlerFunc{"profile": pprof.Profile, "trace": pprof.Trace}
-	take := takers[name]
+	recorders := map[string]http.HandlerFunc{"profile": pprof.Profile, "trace": pprof.Trace}
+	record := recorders[name]
 	switch n, err := strconv.Atoi(seconds); {
-	case take == nil && !slices.Contains(snapshotProfiles, name):
+	case record == nil && !slices.Contains(instantProfiles, name):
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such profile: see /debug/pprof/")
-	case take == nil && seconds != "":
+	case record == nil && seconds != "":
 		return httpserver.Answer{}, problem.BadField("seconds", "not supported by this profile")
-	case take == nil:
+	case record == nil:
 		return httpserver.Answer{Handler: pprof.Handler(name)}, nil
 	case seconds != "" && (err != nil || n < 1 || n > int(maxProfileTime/time.Second)):
 		return httpserver.Answer{}, problem.BadField("seconds", "expected 1 to %d", maxProfileTime/time.Second)
 	}
 	return httpserver.Answer{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		defer func() { <-s.profiling }()
-		take(w, r)
+		defer func() { <-s.profileSlots }()
+		record(w, r)
 	})}, s.beginProfile()
 }
 
 // beginProfile fails if another CPU profile or trace is being recorded. The runtime also allows only one of each at a time.
 func (s *Service) beginProfile() error {
 	select {
-	case s.profiling <- struct{}{}:
+	case s.profileSlots <- struct{}{}:
 		return nil
 	default:
 		return problem.New(problem.Overloaded, "another CPU profile or trace is in progress")

@@ -10,11 +10,11 @@ import (
 
 func TestConcurrentProfilesAreRejected(t *testing.T) {
 	t.Parallel()
-	s := &Service{profiling: make(chan struct{}, 1)}
+	s := &Service{profileSlots: make(chan struct{}, 1)}
 	require.NoError(t, s.beginProfile())
 	var p *problem.Problem
 	require.ErrorAs(t, s.beginProfile(), &p)
 	require.Equal(t, problem.Overloaded, p.Kind)
-	<-s.profiling
+	<-s.profileSlots
 	require.NoError(t, s.beginProfile())
 }

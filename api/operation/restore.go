@@ -23,8 +23,8 @@ import (
 // restoreTimeout is how long a restore may take after the last byte of the backup has been received.
 const restoreTimeout = time.Hour
 
-// putSnapshot restores the backup in the body of the request.
-func (s *Service) putSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
+// restoreUpload restores the backup in the body of the request.
+func (s *Service) restoreUpload(c *httpserver.Call) (httpserver.Answer, error) {
 	if media, _, err := mime.ParseMediaType(c.Request().Header.Get("Content-Type")); err != nil || media != backup.MediaType {
 		p := problem.New(problem.UnsupportedMedia, "expected Content-Type: %s", backup.MediaType)
 		p.Field = "Content-Type"

@@ -18,15 +18,15 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// fields describes one thing by the texts of its values. Fields without a value are absent.
-type fields = map[string]string
+// fieldTexts describes one thing by the texts of its values. Fields without a value are absent.
+type fieldTexts = map[string]string
 
 // restoreChanges lists how a restored state differs from the running one, followed by its disputes.
 func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 	list := []wire.RestoreChange{}
 	for _, kind := range []struct {
 		name   string
-		things func(*fsm.View) map[string]fields
+		things func(*fsm.View) map[string]fieldTexts
 	}{
 		{wire.RestoredPool, poolsOf},
 		{wire.RestoredCluster, clustersOf},
@@ -34,9 +34,9 @@ func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 		{wire.RestoredToken, tokensOf},
 		{wire.RestoredKEK, keksOf},
 	} {
-		list = append(list, compare(kind.name, kind.things(running), kind.things(restored))...)
+		list = append(list, diffObjects(kind.name, kind.things(running), kind.things(restored))...)
 	}
-	return append(list, disputes(restored)...)
+	return append(list, listDisputes(restored)...)
 }
 
 // submittedExits names the exits that outlast a restore, or returns nil. One whose key the backup lacks is sent when the key is back.
@@ -58,19 +58,19 @@ func submittedExits(running, restored *fsm.View) *[]string {
 	return new(slices.Sorted(maps.Keys(keys)))
 }
 
-func compare(kind string, before, after map[string]fields) (list []wire.RestoreChange) {
-	for _, name := range namesIn(before, after) {
-		was, existed := before[name]
-		is, exists := after[name]
+func diffObjects(kind string, before, after map[string]fieldTexts) (list []wire.RestoreChange) {
+	for _, name := range unionOfNames(before, after) {
+		oldFields, existed := before[name]
+		newFields, exists := after[name]
 		change := wire.RestoreChange{Operation: "change", Kind: kind, Name: name}
-		for _, field := range differingFields(was, is) {
+		for _, field := range differingFields(oldFields, newFields) {
 			switch {
 			case !existed:
-				change.Details = append(change.Details, field+": "+is[field])
+				change.Details = append(change.Details, field+": "+newFields[field])
 			case exists:
-				change.Details = append(change.Details, field+": "+orNone(was[field])+" -> "+orNone(is[field]))
+				change.Details = append(change.Details, field+": "+orNone(oldFields[field])+" -> "+orNone(newFields[field]))
 			case field == "name":
-				change.Details = append(change.Details, field+": "+was[field])
+				change.Details = append(change.Details, field+": "+oldFields[field])
 			}
 		}
 		switch {
@@ -86,26 +86,26 @@ func compare(kind string, before, after map[string]fields) (list []wire.RestoreC
 	return list
 }
 
-func namesIn[T any](a, b map[string]T) []string {
+func unionOfNames[T any](a, b map[string]T) []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-func differingFields(a, b fields) []string {
-	return slices.DeleteFunc(namesIn(a, b), func(field string) bool { return a[field] == b[field] })
+func differingFields(a, b fieldTexts) []string {
+	return slices.DeleteFunc(unionOfNames(a, b), func(field string) bool { return a[field] == b[field] })
 }
 
-func poolsOf(view *fsm.View) map[string]fields {
-	all := make(map[string]fields)
+func poolsOf(view *fsm.View) map[string]fieldTexts {
+	all := make(map[string]fieldTexts)
 	for p := range view.Pools() {
 		all[p.GetName()] = settingsInForce(p)
 	}
 	return all
 }
 
-func clustersOf(view *fsm.View) map[string]fields {
-	all := make(map[string]fields)
+func clustersOf(view *fsm.View) map[string]fieldTexts {
+	all := make(map[string]fieldTexts)
 	for k := range view.AllKubernetesClusters() {
 		shown := &fsmpb.KubernetesCluster{Server: k.GetServer(), UserEndpoint: k.GetUserEndpoint(), Uid: k.GetUid()}
 		all[k.GetProvider()+"/"+k.GetMetadata().GetName()] = fieldsOf(shown)
@@ -114,8 +114,8 @@ func clustersOf(view *fsm.View) map[string]fields {
 }
 
 // cloudsOf describes the clouds as an operator has written them. Their disputes say what of that is not in force.
-func cloudsOf(view *fsm.View) map[string]fields {
-	all := make(map[string]fields)
+func cloudsOf(view *fsm.View) map[string]fieldTexts {
+	all := make(map[string]fieldTexts)
 	for c := range view.AllClouds() {
 		project := c.GetProject()
 		name := c.GetMetadata().GetName()
@@ -125,10 +125,10 @@ func cloudsOf(view *fsm.View) map[string]fields {
 			f["cluster "+r.GetMetadata().GetName()] = r.GetProvider() + "/" + r.GetCluster()
 		}
 		for p := range view.UserPermissions(project, name) {
-			f["permission "+p.GetMetadata().GetName()] = braced(fieldsOf(p, "project", "cloud", "metadata"))
+			f["permission "+p.GetMetadata().GetName()] = formatInBraces(fieldsOf(p, "project", "cloud", "metadata"))
 		}
 		for q := range view.ClusterQuotas(project, name) {
-			f["quota "+q.GetMetadata().GetName()] = braced(q.GetHard())
+			f["quota "+q.GetMetadata().GetName()] = formatInBraces(q.GetHard())
 		}
 		all[cloudName(c)] = f
 	}
@@ -136,8 +136,8 @@ func cloudsOf(view *fsm.View) map[string]fields {
 }
 
 // tokensOf leaves out the revoked tokens, which are disputes.
-func tokensOf(view *fsm.View) map[string]fields {
-	all := make(map[string]fields)
+func tokensOf(view *fsm.View) map[string]fieldTexts {
+	all := make(map[string]fieldTexts)
 	for t := range view.Tokens("") {
 		if t.GetRevoked() {
 			continue
@@ -152,8 +152,8 @@ func tokensOf(view *fsm.View) map[string]fields {
 }
 
 // keksOf leaves out the keys that are to be removed again, which are disputes.
-func keksOf(view *fsm.View) map[string]fields {
-	all := make(map[string]fields)
+func keksOf(view *fsm.View) map[string]fieldTexts {
+	all := make(map[string]fieldTexts)
 	for _, k := range seal.Wrapping(view) {
 		if !slices.Contains(view.RemovedKEKs(), k.ID) {
 			all[k.ID] = nil
@@ -163,8 +163,8 @@ func keksOf(view *fsm.View) map[string]fields {
 }
 
 // fieldsOf describes a message of the state. It reads the fields by reflection, so that a new setting is never left out.
-func fieldsOf(m proto.Message, except ...string) fields {
-	f := make(fields)
+func fieldsOf(m proto.Message, except ...string) fieldTexts {
+	f := make(fieldTexts)
 	for field, value := range m.ProtoReflect().Range {
 		if !slices.Contains(except, field.JSONName()) {
 			f[field.JSONName()] = valueText(value)
@@ -182,13 +182,13 @@ func valueText(value protoreflect.Value) string {
 		}
 		return "[" + strings.Join(entries, ", ") + "]"
 	case protoreflect.Map:
-		entries := make(fields)
+		entries := make(fieldTexts)
 		for key, entry := range v.Range {
 			entries[key.String()] = valueText(entry)
 		}
-		return braced(entries)
+		return formatInBraces(entries)
 	case protoreflect.Message:
-		return braced(fieldsOf(v.Interface()))
+		return formatInBraces(fieldsOf(v.Interface()))
 	case []byte:
 		if len(v) == common.AddressLength {
 			return common.BytesToAddress(v).Hex()
@@ -201,7 +201,7 @@ func valueText(value protoreflect.Value) string {
 	}
 }
 
-func braced(f fields) string {
+func formatInBraces(f fieldTexts) string {
 	var entries []string
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		entries = append(entries, name+": "+f[name])

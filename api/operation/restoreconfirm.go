@@ -21,7 +21,7 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	}
 	confirmation := &fsmpb.ConfirmRestore{
 		Number: uint64(body.Number), NoDeposits: body.NoDeposits, HoldDeposits: body.HoldDeposits, KeepFeeRecipients: body.KeepFeeRecipients,
-		WaitMs: uint64(s.restAfterProof.Milliseconds()), //nolint:gosec // not negative
+		WaitMs: uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
 	cmd := fsmpb.NewCommand(confirmation)
 	// A feature level that is too low must not show only after the wait for the chain.

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// disputes lists what restores would have brought back although it was taken back, as long as an operator has not decided.
-func disputes(view *fsm.View) (list []wire.RestoreChange) {
+// listDisputes lists what restores would have brought back although it was taken back, as long as an operator has not decided.
+func listDisputes(view *fsm.View) (list []wire.RestoreChange) {
 	add := func(kind, name string, details ...string) {
 		list = append(list, wire.RestoreChange{Operation: wire.RestoreDispute, Kind: kind, Name: name, Details: details})
 	}
@@ -70,7 +70,7 @@ func poolDispute(p *fsmpb.Pool) (details []string) {
 	return details
 }
 
-func settingsInForce(p *fsmpb.Pool) fields {
+func settingsInForce(p *fsmpb.Pool) fieldTexts {
 	s := proto.CloneOf(p.GetSettings())
 	s.Bidding = fsm.BiddingOf(p)
 	return fieldsOf(s)

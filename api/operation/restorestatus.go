@@ -23,7 +23,7 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 		addRemainingWork(&r, c.View)
 		r.PodsWithPausedKeys = podsWithPausedKeys(c.View)
 		r.HoldReasons = c.View.Meta().GetRestore().GetHoldReasons()
-		r.Disputes = disputes(c.View)
+		r.Disputes = listDisputes(c.View)
 	}
 	if r.Open {
 		addFeeRecipients(&r, c.View)

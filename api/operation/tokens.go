@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-var tokenID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+var tokenIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 const tokenIDForm = "expected 16 hex digits, as in the list of tokens"
 
@@ -81,7 +81,7 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 	switch {
 	case len(body.IDs) == 0 || len(body.IDs) > fsm.MaxTokens:
 		return httpserver.Answer{}, problem.BadField("ids", "%d entries: expected 1 to %d", len(body.IDs), fsm.MaxTokens)
-	case slices.ContainsFunc(body.IDs, func(id string) bool { return !tokenID.MatchString(id) }):
+	case slices.ContainsFunc(body.IDs, func(id string) bool { return !tokenIDPattern.MatchString(id) }):
 		return httpserver.Answer{}, problem.BadField("ids", tokenIDForm)
 	case body.Expires.IsZero() != body.NeverExpires:
 		return httpserver.Answer{}, problem.BadField("expires", "give either expires or neverExpires")
@@ -142,7 +142,7 @@ func answerToken(c *httpserver.Call, cmd *fsmpb.Command) (httpserver.Answer, err
 
 func pathTokenID(c *httpserver.Call) (string, error) {
 	id := c.Param("id")
-	if !tokenID.MatchString(id) {
+	if !tokenIDPattern.MatchString(id) {
 		return "", problem.BadField("id", tokenIDForm)
 	}
 	return id, nil

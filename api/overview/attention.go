@@ -20,16 +20,16 @@ type item struct {
 	kind                         *attention.Kind
 	object                       string
 	title, text, action, command string
-	// since is when the problem began. It is zero if the state does not record the start time. In that case [Service.due]
+	// since is when the problem began. It is zero if the state does not record the start time. In that case [Service.itemsPastGrace]
 	// fills it in.
 	since time.Time
 	// age is how long the problem has already lasted when this node first notices it. It is used only if since is zero.
 	age time.Duration
 	// grace is how long the problem may last before the item is shown.
 	grace time.Duration
-	// concerns decides whether the item is shown to a caller who can access only part of the cluster, such as one pool. If it
+	// visibleToLimited decides whether the item is shown to a caller who can access only part of the cluster, such as one pool. If it
 	// is nil, the item is hidden from all such callers. Callers with access to the whole cluster always see the item.
-	concerns func(*access.Caller) bool
+	visibleToLimited func(*access.Caller) bool
 	// summedUpFor hides the item from the callers who see another item that includes it. It may be nil.
 	summedUpFor func(*access.Caller) bool
 	// standIns are the items of causes that account for all of this one.
@@ -45,34 +45,34 @@ type itemKey struct {
 	object, title string
 }
 
-func everybody(*access.Caller) bool { return true }
+func allCallers(*access.Caller) bool { return true }
 
 func seesPod(namespace, name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.Sees(namespace, name) }
 }
 
-// due returns the attention items that have lasted at least their grace period. An item without a start time gets the time at
+// itemsPastGrace returns the attention items that have lasted at least their grace period. An item without a start time gets the time at
 // which this node first noticed it.
-func (s *Service) due(now time.Time, items []item) (due []item) {
+func (s *Service) itemsPastGrace(now time.Time, items []item) (due []item) {
 	seen := make(map[itemKey]time.Time, len(items))
 	for _, it := range items {
 		key := itemKey{it.kind, it.object, it.title}
-		it.since = cmp.Or(it.since, s.seen[key], now.Add(-it.age))
+		it.since = cmp.Or(it.since, s.firstSeen[key], now.Add(-it.age))
 		seen[key] = it.since
 		if it.grace == 0 || now.Sub(it.since) >= it.grace {
 			due = append(due, it)
 		}
 	}
-	s.seen = seen
+	s.firstSeen = seen
 	return due
 }
 
 func (it *item) isVisibleTo(c *access.Caller) bool {
-	return !c.Limited() || (it.concerns != nil && it.concerns(c))
+	return !c.Limited() || (it.visibleToLimited != nil && it.visibleToLimited(c))
 }
 
-func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
-	for _, items := range [][]item{s.items, s.found} {
+func (ov *fullOverview) eachItem(c *access.Caller, visit func(*item)) {
+	for _, items := range [][]item{ov.items, ov.scanItems} {
 		for i := range items {
 			it := &items[i]
 			summedUp := it.summedUpFor != nil && it.summedUpFor(c)
@@ -83,14 +83,14 @@ func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
 	}
 }
 
-func (s *snapshot) attention(c *access.Caller) wire.Attention {
+func (ov *fullOverview) attention(c *access.Caller) wire.Attention {
 	a := wire.Attention{Items: []wire.AttentionItem{}}
 	listed := make(map[*attention.Kind]int)
-	s.eachItem(c, func(it *item) {
+	ov.eachItem(c, func(it *item) {
 		a.Total++
 		listed[it.kind]++
 		if listed[it.kind] <= maxPerCode {
-			a.Items = append(a.Items, it.wire())
+			a.Items = append(a.Items, it.toWire())
 		}
 	})
 	// Severities are compared as strings: "critical" sorts before "warning".
@@ -100,7 +100,7 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 	return a
 }
 
-func (it *item) wire() wire.AttentionItem {
+func (it *item) toWire() wire.AttentionItem {
 	return wire.AttentionItem{
 		Code: it.kind.Code(), Severity: it.kind.Severity(), Area: it.kind.Area(), Object: it.object, Since: it.since.UTC(),
 		Title: it.title, Text: it.text, Action: it.action, Command: it.command,

@@ -39,8 +39,8 @@ func TestNamesInCommandsStayText(t *testing.T) {
 func TestMembersThatConfirmDifferentlyAreNamed(t *testing.T) {
 	t.Parallel()
 	settings := beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: make([]beacon.View, 1)}
-	confirms := received{Report: Report{Signer: true, Confirmation: settings}}
-	s := &snapshot{reports: map[string]received{"1": confirms, "2": confirms, "3": {Report: Report{Signer: true}}}}
+	confirms := receivedReport{Report: Report{Signer: true, Confirmation: settings}}
+	s := &fullOverview{reports: map[string]receivedReport{"1": confirms, "2": confirms, "3": {Report: Report{Signer: true}}}}
 	s.cluster.Members = []wire.MemberFigures{{ID: "1", Name: "a"}, {ID: "2", Name: "b"}}
 	require.Empty(t, s.confirmationItems())
 	s.cluster.Members = append(s.cluster.Members, wire.MemberFigures{ID: "3", Name: "c"})

@@ -12,13 +12,13 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// blockMemory is how long a lost or wrongly paid block stays on the attention list.
-const blockMemory = time.Hour
+// blockRetention is how long a lost or wrongly paid block stays on the attention list.
+const blockRetention = time.Hour
 
 // signaturesOf says which pods of shared pools got the block of a slot signed, as far as the members remember.
-func (s *snapshot) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
-	for _, member := range s.cluster.Members {
-		for _, b := range s.reports[member.ID].Blocks {
+func (ov *fullOverview) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
+	for _, member := range ov.cluster.Members {
+		for _, b := range ov.reports[member.ID].Blocks {
 			if b.Slot == slot {
 				signed = append(signed, b)
 			}
@@ -27,13 +27,13 @@ func (s *snapshot) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
 	return signed
 }
 
-// mispaid returns the blocks whose fees did not go to their pool's fee recipient. In a shared pool, several pods can use one
-// key, so the key does not identify the proposing pod. mispaid looks that pod up in the members' lists of recently signed
+// mispaidBlocks returns the blocks whose fees did not go to their pool's fee recipient. In a shared pool, several pods can use one
+// key, so the key does not identify the proposing pod. mispaidBlocks looks that pod up in the members' lists of recently signed
 // blocks, and leaves it empty if the block is no longer listed.
-func (s *snapshot) mispaid() []beacon.Proposal {
-	list := slices.Clone(s.chain.Mispaid)
+func (ov *fullOverview) mispaidBlocks() []beacon.Proposal {
+	list := slices.Clone(ov.chain.Mispaid)
 	for i := range list {
-		if signed := s.signaturesOf(list[i].Slot); len(signed) > 0 && list[i].Pod == "" {
+		if signed := ov.signaturesOf(list[i].Slot); len(signed) > 0 && list[i].Pod == "" {
 			list[i].Namespace = signed[0].Namespace
 			list[i].Pod = signed[0].Pod
 		}
@@ -43,14 +43,14 @@ func (s *snapshot) mispaid() []beacon.Proposal {
 
 // mispaidItems returns attention items for recent blocks that paid their fees to the wrong address. Each pod or pool gets one
 // item, about its latest such block.
-func (s *snapshot) mispaidItems() (items []item) {
-	if s.chain == nil {
+func (ov *fullOverview) mispaidItems() (items []item) {
+	if ov.chain == nil {
 		return nil
 	}
 	named := make(map[string]bool)
-	for _, b := range slices.Backward(s.mispaid()) {
+	for _, b := range slices.Backward(ov.mispaidBlocks()) {
 		it := mispaidItem(b)
-		if s.at.Sub(b.At) > blockMemory || named[it.title] {
+		if ov.at.Sub(b.At) > blockRetention || named[it.title] {
 			continue
 		}
 		named[it.title] = true
@@ -68,9 +68,9 @@ func mispaidItem(b beacon.Proposal) item {
 	}
 	return item{
 		kind: attention.BlockPaidElsewhere, object: b.Pool, since: b.At,
-		title:    "A builder paid the fees of pool " + b.Pool + " to another address",
-		concerns: func(c *access.Caller) bool { return seesHolder(c, b.Holder) },
-		text:     fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.", b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
+		title:            "A builder paid the fees of pool " + b.Pool + " to another address",
+		visibleToLimited: func(c *access.Caller) bool { return seesHolder(c, b.Holder) },
+		text:             fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.", b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
 		action: "Look up the validator's registration at the relay. If it has the pool's address, report the block and drop that relay. " +
 			"Otherwise it is an older one, or was signed with a keystore: register again.",
 		command: "keysteward keys show " + shell.Join(b.Pubkey),

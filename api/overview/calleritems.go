@@ -10,19 +10,19 @@ import (
 const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
 
 // certificateItems returns the items about the client certificates of validators, and of the API's other callers.
-func (s *snapshot) certificateItems(callers []access.CallerCertificate) []item {
-	ofValidators := s.clientCertificateItems()
+func (ov *fullOverview) certificateItems(callers []access.CallerCertificate) []item {
+	ofValidators := ov.clientCertificateItems()
 	var items []item
 	for _, c := range callers {
 		if slices.ContainsFunc(ofValidators, func(it item) bool { return it.object == c.Serial }) {
 			continue
 		}
 		state := " expires soon"
-		if s.at.After(c.Expires) {
+		if ov.at.After(c.Expires) {
 			state = " has expired"
 		}
 		it := item{
-			kind: attention.CallerCertificate, object: c.Serial, since: c.Notice(), concerns: c.IsOf,
+			kind: attention.CallerCertificate, object: c.Serial, since: c.Notice(), visibleToLimited: c.IsOf,
 			title:  "Certificate of " + string(c.Role) + " " + c.Name + state,
 			text:   "Its holder has no access after " + timeText(c.Expires) + ". It was last used at " + timeText(c.Last) + ".",
 			action: "Issue a new one with " + access.RenewCertificate + ".",

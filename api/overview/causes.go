@@ -21,9 +21,9 @@ type cause struct {
 	name     string
 	explains []*attention.Kind
 	// rulesOut reports whether such faults cannot exist at present.
-	rulesOut func(*facts) bool
+	rulesOut func(*causeFacts) bool
 	// find returns nil while the cause is absent.
-	find func(*facts) explainer
+	find func(*causeFacts) explainer
 }
 
 // explainer returns the zero value for an item that the cause does not touch.
@@ -38,9 +38,9 @@ type explanation struct {
 	standIn *item
 }
 
-// facts is what causes are found in.
-type facts struct {
-	*snapshot
+// causeFacts is the input from which each [cause] finds out whether it is present.
+type causeFacts struct {
+	*fullOverview
 
 	view       *fsm.View
 	epoch      time.Duration
@@ -83,9 +83,9 @@ func kindsOf(area wire.Area) []*attention.Kind {
 	return slices.DeleteFunc(attention.All(), func(k *attention.Kind) bool { return k.Area() != area })
 }
 
-// withoutImpossible drops the items whose fault cannot exist. It comes before [Service.due], so
+// dropImpossibleItems drops the items whose fault cannot exist. It comes before [Service.itemsPastGrace], so
 // that their grace periods have not begun.
-func (f *facts) withoutImpossible(items []item) []item {
+func (f *causeFacts) dropImpossibleItems(items []item) []item {
 	for _, c := range causes {
 		if c.rulesOut != nil && c.rulesOut(f) {
 			items = slices.DeleteFunc(items, func(it item) bool { return slices.Contains(c.explains, it.kind) })
@@ -96,7 +96,7 @@ func (f *facts) withoutImpossible(items []item) []item {
 
 // applyCauses explains the items that are due. It removes none: an item is only hidden from the
 // callers who see a critical one that stands for it.
-func (f *facts) applyCauses() {
+func (f *causeFacts) applyCauses() {
 	sentences := make(map[*item][]string)
 	for _, c := range causes {
 		if c.find == nil {
@@ -127,13 +127,13 @@ func (f *facts) applyCauses() {
 
 // unfoldHiddenPools lists the pods that a stopped pool sums up, once that item has a stand-in. A pod
 // that failed before the cause would otherwise be hidden with it.
-func (s *snapshot) unfoldHiddenPools() {
+func (ov *fullOverview) unfoldHiddenPools() {
 	isHiddenPool := func(it item) bool { return it.kind == attention.PoolStopped && len(it.standIns) > 0 }
-	if !slices.ContainsFunc(s.items, isHiddenPool) {
+	if !slices.ContainsFunc(ov.items, isHiddenPool) {
 		return
 	}
-	for i := range s.items {
-		if it := &s.items[i]; it.kind == attention.DutiesMissed {
+	for i := range ov.items {
+		if it := &ov.items[i]; it.kind == attention.DutiesMissed {
 			it.summedUpFor = nil
 		}
 	}
@@ -145,10 +145,10 @@ func (it *item) hasStandIn(c *access.Caller) bool {
 }
 
 // firstItem returns the first due item that has one of the kinds, or nil.
-func (s *snapshot) firstItem(kinds ...*attention.Kind) *item {
-	i := slices.IndexFunc(s.items, func(it item) bool { return slices.Contains(kinds, it.kind) })
+func (ov *fullOverview) firstItem(kinds ...*attention.Kind) *item {
+	i := slices.IndexFunc(ov.items, func(it item) bool { return slices.Contains(kinds, it.kind) })
 	if i < 0 {
 		return nil
 	}
-	return &s.items[i]
+	return &ov.items[i]
 }

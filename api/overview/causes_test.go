@@ -30,7 +30,7 @@ const (
 // scene is a cluster in epoch 100. Its pods ns/files and ns/leased have keystores of the pool
 // default. Causes begin in epoch 98, or when the scene is first read.
 type scene struct {
-	*facts
+	*causeFacts
 
 	state   *fsmtest.State
 	service *Service
@@ -62,15 +62,15 @@ func newScene() *scene {
 	}
 	leased := state.View().Allocation("ns", "leased")
 	state.Must(fsmpb.NewCommand(&fsmpb.RenewLease{Pod: leased.GetPod(), Fence: leased.GetFence(), DurationMs: 600_000, WaitMs: 600_000}))
-	now := time.Now().Add(24 * time.Hour) // A snapshot from the future is never outdated.
-	s := &snapshot{
-		census: takeCensus(state.View(), nil, beacon.Finality{}, now), at: now, genesis: now.Add(-100 * sceneEpoch),
+	now := time.Now().Add(24 * time.Hour) // An overview from the future is never outdated.
+	s := &fullOverview{
+		stateScan: scanState(state.View(), nil, beacon.Finality{}, now), at: now, genesis: now.Add(-100 * sceneEpoch),
 		cluster: wire.ClusterFigures{Leader: "a", Members: []wire.MemberFigures{{ID: "a"}}},
 	}
 	service := &Service{last: s}
 	return &scene{
-		facts: &facts{snapshot: s, view: state.View(), epoch: sceneEpoch, lastOutage: &service.outage},
-		state: state, service: service,
+		causeFacts: &causeFacts{fullOverview: s, view: state.View(), epoch: sceneEpoch, lastOutage: &service.outage},
+		state:      state, service: service,
 	}
 }
 
@@ -78,15 +78,15 @@ func (s *scene) began() time.Time { return s.at.Add(-2 * sceneEpoch) }
 
 func (s *scene) report(r Report) {
 	r.ID = "a"
-	s.reports = map[string]received{"a": {Report: r}}
+	s.reports = map[string]receivedReport{"a": {Report: r}}
 }
 
 // list raises an item beside those of the cause. It returns the item as the caller sees it, or nil.
 func (s *scene) list(raised item, c access.Caller) *wire.AttentionItem {
 	raised.action = ownAdvice
-	raised.concerns = everybody
-	s.items = s.service.due(s.at, s.withoutImpossible(append(s.own, raised)))
-	s.lastOutage.note(s.outageItem(), s.at)
+	raised.visibleToLimited = allCallers
+	s.items = s.service.itemsPastGrace(s.at, s.dropImpossibleItems(append(s.own, raised)))
+	s.lastOutage.record(s.outageItem(), s.at)
 	s.applyCauses()
 	for _, it := range s.service.Attention(c).Items {
 		if it.Code == raised.kind.Code() && it.Object == raised.object {
@@ -325,7 +325,7 @@ func (tc causeCase) check(t *testing.T, kind *attention.Kind, p probe) {
 		if p.want == stoodIn {
 			require.Positive(t, s.series(t, s.own[0].kind), "%+v", p)
 		} else {
-			require.Empty(t, s.service.seen, "the grace period has begun")
+			require.Empty(t, s.service.firstSeen, "the grace period has begun")
 		}
 		return
 	}

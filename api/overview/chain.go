@@ -25,31 +25,31 @@ func (r *Reports) Chain() (newest *beacon.Summary) {
 	return newest
 }
 
-// outdatedAfter is the number of epochs after which a summary of validator duties counts as outdated. The count starts at
+// summaryMaxAgeEpochs is the number of epochs after which a summary of validator duties counts as outdated. The count starts at
 // the end of the summarized epoch. Normally the next summary arrives after two epochs.
-const outdatedAfter = 4
+const summaryMaxAgeEpochs = 4
 
 // scansAfterOutage is the number of scans for silent keys in each epoch while pods recover from an outage.
 const scansAfterOutage = 8
 
-// silence describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
+// silentKeyScan describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
 // of all keys that use the remote signer, so it is done only once per epoch, except after an outage.
-type silence struct {
-	epoch uint64
-	taken time.Time
-	keys  map[string]bool
-	items []item
-	// due says from which epoch on each silent key of a shared pool is reported.
-	due map[string]uint64
+type silentKeyScan struct {
+	epoch     uint64
+	scannedAt time.Time
+	keys      map[string]bool
+	items     []item
+	// dueEpochs says from which epoch on each silent key of a shared pool is reported.
+	dueEpochs map[string]uint64
 }
 
 // SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The caller must not change it.
-func (s *Service) SilentKeys() map[string]bool { return s.snapshot(time.Second).silent }
+func (s *Service) SilentKeys() map[string]bool { return s.currentOverview(time.Second).silentKeys }
 
-// watchChain adds the newest summary of performed and missed validator duties to the snapshot. It returns warnings for the
+// addChainSummary adds the newest summary of performed and missed validator duties to the overview. It returns warnings for the
 // operator (attention items), including one if duties cannot be read from the beacon chain. Without a recent summary, it uses
 // the remote signer's signing history instead, and warns about pods that have stopped attesting.
-func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
+func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil {
 		next.outlook = outlookAt(next.chain.Outlook, next.at, s.cfg.Epoch)
@@ -66,7 +66,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	if s.cfg.Epoch == 0 {
 		return items
 	}
-	if next.chain != nil && next.at.Sub(next.chain.Ended) < outdatedAfter*s.cfg.Epoch {
+	if next.chain != nil && next.at.Sub(next.chain.Ended) < summaryMaxAgeEpochs*s.cfg.Epoch {
 		return items
 	}
 	if next.chain != nil { // The details of the last epoch are outdated, but the totals of the day are still correct.
@@ -77,25 +77,25 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 		}
 	}
 	epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch))
-	mayHaveEnded := len(s.silence.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
-	isOutdated := epoch != s.silence.epoch || (mayHaveEnded && next.at.Sub(s.silence.taken) >= s.cfg.Epoch/scansAfterOutage)
+	mayHaveEnded := len(s.silentScan.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
+	isOutdated := epoch != s.silentScan.epoch || (mayHaveEnded && next.at.Sub(s.silentScan.scannedAt) >= s.cfg.Epoch/scansAfterOutage)
 	if isOutdated && epoch >= 2 {
-		due := s.silence.due
-		s.silence = findSilence(view, next.lastPaused, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
-		s.silence.addShared(&judge{snapshot: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}, due)
-		s.silence.taken = next.at
+		due := s.silentScan.dueEpochs
+		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+		s.silentScan.addShared(&healthEvaluator{fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}, due)
+		s.silentScan.scannedAt = next.at
 	}
-	next.silent = s.silence.keys
-	return append(items, s.silence.items...)
+	next.silentKeys = s.silentScan.keys
+	return append(items, s.silentScan.items...)
 }
 
-// findSilence finds the keys for which the remote signer has signed no attestation in the given epoch or the two before it.
+// findSilentKeys finds the keys for which the remote signer has signed no attestation in the given epoch or the two before it.
 // The argument since is the start of that period. Pods that got their keys later are skipped, as are keys that were
 // paused later.
 //
 // A new key that has never signed is counted, but raises no warning, because its validator may still wait for activation.
-func findSilence(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silence {
-	found := silence{epoch: epoch, keys: make(map[string]bool)}
+func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silentKeyScan {
+	found := silentKeyScan{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
 		if !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetSinceWallMs() > since.UnixMilli() {
 			continue
@@ -107,7 +107,7 @@ func findSilence(view *fsm.View, paused recentPauses, epoch uint64, since time.T
 				continue
 			}
 			k := view.Key(pubkey)
-			if paused.of(view.TargetsOf(a.GetPod(), k)...).After(since) {
+			if paused.lastPauseOf(view.TargetsOf(a.GetPod(), k)...).After(since) {
 				continue
 			}
 			found.keys[string(pubkey)] = true
@@ -125,13 +125,13 @@ func findSilence(view *fsm.View, paused recentPauses, epoch uint64, since time.T
 // addShared adds the keys of shared pools that have attested and then stopped, by the rule of their
 // health. It does not matter which pod signs, so a handover raises nothing. A pool without a ready
 // pod and an unconfirmed restore have items of their own.
-func (s *silence) addShared(j *judge, dueBefore map[string]uint64) {
-	s.due = make(map[string]uint64)
+func (s *silentKeyScan) addShared(j *healthEvaluator, dueBefore map[string]uint64) {
+	s.dueEpochs = make(map[string]uint64)
 	if j.view.RestoreOpen() {
 		return
 	}
 	for pool := range j.view.Pools() {
-		u, pause := j.sharedUser(pool)
+		u, pause := j.sharedPoolUser(pool)
 		if pause != nil || u.since.IsZero() {
 			continue
 		}
@@ -142,39 +142,39 @@ func (s *silence) addShared(j *judge, dueBefore map[string]uint64) {
 				continue
 			}
 			keys++
-			if r := j.resultOf(k, u); r.count[misses] > 0 && s.noteSilent(j, k, r, dueBefore) {
+			if r := j.resultOf(k, u); r.count[outcomeMissing] > 0 && s.markSilent(j, k, r, dueBefore) {
 				s.keys[string(pubkey)] = true
 				stopped++
 			}
 		}
 		if stopped > 0 {
-			s.items = append(s.items, missingPoolItem(pool.GetName(), silentText(stopped, keys)))
+			s.items = append(s.items, poolMissedDutiesItem(pool.GetName(), silentText(stopped, keys)))
 		}
 	}
 }
 
-// noteSilent reports whether a silent key is due. A key that stopped long ago may only just have
+// markSilent reports whether a silent key is due. A key that stopped long ago may only just have
 // come into the pool, which the state does not date, so it gets as much time as a new pod.
-func (s *silence) noteSilent(j *judge, k *fsmpb.Key, r results, dueBefore map[string]uint64) bool {
+func (s *silentKeyScan) markSilent(j *healthEvaluator, k *fsmpb.Key, r keyResults, dueBefore map[string]uint64) bool {
 	due := s.epoch + silentEpochs
 	if j.isRecent(r.firstMiss) {
 		due = s.epoch
 	}
 	due = cmp.Or(dueBefore[string(k.GetPubkey())], due)
-	s.due[string(k.GetPubkey())] = due
+	s.dueEpochs[string(k.GetPubkey())] = due
 	return s.epoch >= due
 }
 
 // missReason returns why a group of keys missed duties. If the keys did not sign, it uses the members' reports to tell
 // whether the remote signer refused the pod's requests or was never asked.
-func (s *snapshot) missReason(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
+func (ov *fullOverview) missReason(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
 	switch {
 	case g.Why != beacon.WhyNotSigned:
 		return wire.MissReason(g.Why)
 	case g.Pod == "":
 		return wire.MissReasonNotSigned
 	case slices.ContainsFunc(refusals, func(r wire.SigningRefusals) bool {
-		return r.Namespace == g.Namespace && r.Pod == g.Pod && r.First.Before(s.chain.Ended) && r.Last.After(s.chain.Began)
+		return r.Namespace == g.Namespace && r.Pod == g.Pod && r.First.Before(ov.chain.Ended) && r.Last.After(ov.chain.Began)
 	}):
 		return wire.MissReasonRefused
 	}
@@ -186,19 +186,19 @@ func seesHolder(c *access.Caller, h beacon.Holder) bool {
 	return c.HasPool(h.Pool) || seesPod
 }
 
-func (s *snapshot) chainDuties(view *fsm.View, c *access.Caller) (d wire.ChainDuties) {
-	if s.chain == nil || s.chain.Epoch == 0 {
+func (ov *fullOverview) chainDuties(view *fsm.View, c *access.Caller) (d wire.ChainDuties) {
+	if ov.chain == nil || ov.chain.Epoch == 0 {
 		return d
 	}
-	d.Epoch = httpserver.Int(s.chain.Epoch)
-	d.Ended = s.chain.Ended
-	refusals := s.refusals()
+	d.Epoch = httpserver.Int(ov.chain.Epoch)
+	d.Ended = ov.chain.Ended
+	refusals := ov.refusals()
 	groups := func(all []beacon.Group) (list []wire.DutyGroup) {
 		for _, g := range all {
 			if seesHolder(c, g.Holder) {
 				list = append(list, wire.DutyGroup{
 					Pool: g.Pool, Namespace: g.Namespace, Pod: g.Pod, Counts: wire.DutyCounts(g.Counts), Failing: g.Failing,
-					FailingSync: g.FailingSync, Why: s.missReason(g, refusals),
+					FailingSync: g.FailingSync, Why: ov.missReason(g, refusals),
 				})
 			}
 		}
@@ -212,16 +212,16 @@ func (s *snapshot) chainDuties(view *fsm.View, c *access.Caller) (d wire.ChainDu
 		}
 		return list
 	}
-	first := s.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
-	d.Pools = groups(s.chain.Pools)
-	d.Pods = groups(s.chain.Pods)
-	d.Upcoming = proposals(s.chain.Upcoming, s.at, proposalOf)
-	d.MissedProposals = proposals(s.chain.Missed, first, func(p beacon.Proposal) wire.Proposal { return s.explain(view, p, noBlock) })
-	d.LostPayloads = proposals(s.chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal { return s.explain(view, p, noPayload) })
-	d.PaidElsewhere = proposals(s.mispaid(), first, proposalOf)
-	d.PoolDays = s.poolDays(c, first)
+	first := ov.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
+	d.Pools = groups(ov.chain.Pools)
+	d.Pods = groups(ov.chain.Pods)
+	d.Upcoming = proposals(ov.chain.Upcoming, ov.at, proposalOf)
+	d.MissedProposals = proposals(ov.chain.Missed, first, func(p beacon.Proposal) wire.Proposal { return ov.explainProposal(view, p, noBlock) })
+	d.LostPayloads = proposals(ov.chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal { return ov.explainProposal(view, p, noPayload) })
+	d.PaidElsewhere = proposals(ov.mispaidBlocks(), first, proposalOf)
+	d.PoolDays = ov.poolDays(c, first)
 	if !c.Limited() {
-		s.addDay(&d, first)
+		ov.addDay(&d, first)
 	}
 	return d
 }
@@ -230,9 +230,9 @@ const hoursOfDay = 24
 
 // poolDays sums up the done and missed duties of each pool that the caller has access to. It covers 24 hours, starting at the
 // time first.
-func (s *snapshot) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
+func (ov *fullOverview) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
 	days := map[string]wire.PoolDay{}
-	for _, h := range s.chain.Hours {
+	for _, h := range ov.chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)
 		for pool, counts := range h.Pools {
 			if i < 0 || i >= hoursOfDay || !c.HasPool(pool) {
@@ -253,7 +253,7 @@ func (s *snapshot) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
 
 // addDay adds the duty counts of 24 hours to d, starting at the time first. It also records when the data begins, and how many
 // epochs since then were not read from the chain.
-func (s *snapshot) addDay(d *wire.ChainDuties, first time.Time) {
+func (ov *fullOverview) addDay(d *wire.ChainDuties, first time.Time) {
 	for i := range hoursOfDay {
 		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
 	}
@@ -262,7 +262,7 @@ func (s *snapshot) addDay(d *wire.ChainDuties, first time.Time) {
 	// exact becomes false if an hour does not say which epochs it includes, as in reports from version 9b7ab5f5. The unread
 	// epochs cannot be counted then.
 	exact := true
-	for _, h := range s.chain.Hours {
+	for _, h := range ov.chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)
 		if i < 0 || i >= hoursOfDay {
 			continue
@@ -274,7 +274,7 @@ func (s *snapshot) addDay(d *wire.ChainDuties, first time.Time) {
 		exact = exact && !h.First.IsZero()
 	}
 	d.Day = wire.DutyCounts(day)
-	if epoch := s.chain.Ended.Sub(s.chain.Began); exact && read > 0 && epoch > 0 {
-		d.UnreadEpochs = max(0, int(s.chain.Ended.Sub(d.Since)/epoch)-read)
+	if epoch := ov.chain.Ended.Sub(ov.chain.Began); exact && read > 0 && epoch > 0 {
+		d.UnreadEpochs = max(0, int(ov.chain.Ended.Sub(d.Since)/epoch)-read)
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	checkClient = "Check that its validator client runs, has the keys, and reaches a synced beacon node."
-	stopOther   = "Find the other validator client, stop it permanently and delete its keystores. "
+	adviceCheckClient     = "Check that its validator client runs, has the keys, and reaches a synced beacon node."
+	adviceStopOtherClient = "Find the other validator client, stop it permanently and delete its keystores. "
 )
 
 var missTexts = map[wire.MissReason]string{
@@ -27,98 +27,98 @@ var missTexts = map[wire.MissReason]string{
 	wire.MissReasonLate:     " The remote signer signed, but the attestations were late or not published.",
 }
 
-func missingItem(p *fsmpb.Pod, text string) item {
+func missedDutiesItem(p *fsmpb.Pod, text string) item {
 	it := podItem(attention.DutiesMissed, p, time.Time{})
 	it.title = it.object + " misses duties"
 	it.text = text
-	it.action = checkClient
+	it.action = adviceCheckClient
 	return it
 }
 
-func missingPoolItem(pool, text string) item {
+func poolMissedDutiesItem(pool, text string) item {
 	return item{
-		kind: attention.DutiesMissed, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " misses duties",
+		kind: attention.DutiesMissed, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " misses duties",
 		text: text, command: "keysteward assignments",
 		action: "Check that the validator clients of its pods run, and reach a synced beacon node.",
 	}
 }
 
 func silentItem(a *fsmpb.Allocation, keys int) item {
-	return missingItem(a.GetPod(), silentText(keys, len(a.GetKeys())))
+	return missedDutiesItem(a.GetPod(), silentText(keys, len(a.GetKeys())))
 }
 
 func silentText(silent, keys int) string {
 	return fmt.Sprintf("%d of its %s got no attestation signed in two epochs.", silent, format.Plural(keys, "key"))
 }
 
-func (s *snapshot) missedText(g beacon.Group, why wire.MissReason) string {
+func (ov *fullOverview) missedText(g beacon.Group, why wire.MissReason) string {
 	return fmt.Sprintf("The chain lacks %d of its %s of epoch %d.%s",
-		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"), s.chain.Epoch, missTexts[why])
+		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"), ov.chain.Epoch, missTexts[why])
 }
 
-func (s *snapshot) stoppedItem(pool beacon.Group) item {
+func (ov *fullOverview) stoppedItem(pool beacon.Group) item {
 	return item{
-		kind: attention.PoolStopped, object: pool.Pool, concerns: hasPool(pool.Pool), title: "Pool " + pool.Pool + " has stopped attesting",
+		kind: attention.PoolStopped, object: pool.Pool, visibleToLimited: hasPool(pool.Pool), title: "Pool " + pool.Pool + " has stopped attesting",
 		text: fmt.Sprintf("The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
-			pool.MissedAttestations, s.chain.Epoch),
+			pool.MissedAttestations, ov.chain.Epoch),
 		action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
 		command: "keysteward assignments",
 	}
 }
 
-func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
-	if s.chain == nil {
+func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
+	if ov.chain == nil {
 		return nil
 	}
 	stopped := make(map[string]bool)
-	for _, g := range s.chain.Pools {
+	for _, g := range ov.chain.Pools {
 		if g.Stopped {
 			stopped[g.Pool] = true
-			items = append(items, s.stoppedItem(g))
+			items = append(items, ov.stoppedItem(g))
 		}
 	}
 	failingPods := make(map[string]int)
-	for _, g := range s.chain.Pods {
+	for _, g := range ov.chain.Pods {
 		if g.Pod != "" && g.Failing > 0 {
 			failingPods[g.Pool]++
 		}
 	}
-	refusals := s.refusals()
-	for _, g := range s.chain.Pods {
-		switch why := s.missReason(g, refusals); {
+	refusals := ov.refusals()
+	for _, g := range ov.chain.Pods {
+		switch why := ov.missReason(g, refusals); {
 		case g.Pod == "" && stopped[g.Pool]:
 		case g.Pod != "" && view.Allocation(g.Namespace, g.Pod).GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
 		case g.Failing == 0 && g.FailingSync > 0:
-			items = append(items, s.syncItem(view, g))
+			items = append(items, ov.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:
 			// Report nothing if no key is failing, or if signing is paused. The second check is needed because Keysteward version
 			// 9b7ab5f5 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
-			items = append(items, missingPoolItem(g.Pool, s.missedText(g, why)))
+			items = append(items, poolMissedDutiesItem(g.Pool, ov.missedText(g, why)))
 		case g.Pod == "":
 			items = append(items, item{
-				kind: attention.KeysIdle, object: g.Pool, concerns: hasPool(g.Pool), title: "Active validators have no pod",
+				kind: attention.KeysIdle, object: g.Pool, visibleToLimited: hasPool(g.Pool), title: "Active validators have no pod",
 				text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d, and lose stake.",
-					format.Plural(int(g.Failing), "validator"), g.Pool, s.chain.Epoch),
+					format.Plural(int(g.Failing), "validator"), g.Pool, ov.chain.Epoch),
 				action: "Allocate the keys to a pod, or exit the validators.", command: "keysteward keys list --state free",
 			})
 		default:
-			it := missingItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, s.missedText(g, why))
+			it := missedDutiesItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, ov.missedText(g, why))
 			if stopped[g.Pool] && failingPods[g.Pool] > 1 { // Pods that stop together have one cause.
 				it.summedUpFor = hasPool(g.Pool)
 			}
 			items = append(items, it)
 		}
 	}
-	for pool, n := range s.chain.ElsewhereByPool {
-		it := manyElsewhereItem(n, s.chain.Epoch, "--pool", pool)
+	for pool, n := range ov.chain.ElsewhereByPool {
+		it := manyElsewhereItem(n, ov.chain.Epoch, "--pool", pool)
 		it.title += " in pool " + pool
-		it.concerns = hasPool(pool)
+		it.visibleToLimited = hasPool(pool)
 		it.pool = pool
 		items = append(items, it)
 	}
-	if s.chain.Elsewhere > 0 && len(s.chain.ElsewhereByPool) == 0 { // Earlier Keysteward versions report no counts per pool.
-		items = append(items, manyElsewhereItem(s.chain.Elsewhere, s.chain.Epoch, "--all"))
+	if ov.chain.Elsewhere > 0 && len(ov.chain.ElsewhereByPool) == 0 { // Earlier Keysteward versions report no counts per pool.
+		items = append(items, manyElsewhereItem(ov.chain.Elsewhere, ov.chain.Epoch, "--all"))
 	}
 	return items
 }
@@ -133,16 +133,16 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	}
 }
 
-// contradictedItems returns one item for each pool with keys that signed after an operator had confirmed that their
+// signedInQuarantineItems returns one item for each pool with keys that signed after an operator had confirmed that their
 // validator client was stopped.
-func (c *census) contradictedItems(view *fsm.View) (items []item) {
-	for _, pool := range slices.Sorted(maps.Keys(c.contradicted)) {
-		items = append(items, contradictedItem(view.PoolName(pool), c.contradicted[pool]))
+func (sc *stateScan) signedInQuarantineItems(view *fsm.View) (items []item) {
+	for _, pool := range slices.Sorted(maps.Keys(sc.signedInQuarantine)) {
+		items = append(items, signedInQuarantineItem(view.PoolName(pool), sc.signedInQuarantine[pool]))
 	}
 	return items
 }
 
-func contradictedItem(pool string, keys []*fsmpb.Key) item {
+func signedInQuarantineItem(pool string, keys []*fsmpb.Key) item {
 	k := keys[0]
 	key := httpserver.Hex(k.GetPubkey())
 	more := ""
@@ -150,10 +150,10 @@ func contradictedItem(pool string, keys []*fsmpb.Key) item {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}
 	return item{
-		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", concerns: hasPool(pool), pool: pool,
+		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", visibleToLimited: hasPool(pool), pool: pool,
 		command: "keysteward keys show " + key,
 		text: fmt.Sprintf("Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
 			key, k.GetProof().GetActiveEpoch(), more),
-		action: stopOther + "Then run keysteward keys confirm-stopped again.",
+		action: adviceStopOtherClient + "Then run keysteward keys confirm-stopped again.",
 	}
 }

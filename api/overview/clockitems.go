@@ -11,10 +11,10 @@ import (
 )
 
 // clockItems also uses what other members see, because an older member without the signer does not check its own clock.
-func (s *snapshot) clockItems(m wire.MemberFigures) []item {
+func (ov *fullOverview) clockItems(m wire.MemberFigures) []item {
 	var differences []string
-	for _, other := range s.cluster.Members {
-		r := s.reports[other.ID]
+	for _, other := range ov.cluster.Members {
+		r := ov.reports[other.ID]
 		offset, suspected := r.SuspectClocks[m.ID]
 		if !suspected || r.unreachable {
 			continue
@@ -25,7 +25,7 @@ func (s *snapshot) clockItems(m wire.MemberFigures) []item {
 		}
 		differences = append(differences, fmt.Sprintf("it is %v %s %s", offset.Abs().Round(time.Second), direction, other.Name))
 	}
-	detail := cmp.Or(strings.Join(differences, "; "), s.reports[m.ID].Failing[clockCheck])
+	detail := cmp.Or(strings.Join(differences, "; "), ov.reports[m.ID].Failing[clockCheck])
 	if detail == "" {
 		return nil
 	}

@@ -24,15 +24,15 @@ const (
 
 // checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. It lists such a problem once,
 // even if several users of the cloud are affected.
-func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
+func (sc *stateScan) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {
-		c.rows++
+		sc.rows++
 		if clouds.IsFull(row) {
-			c.found = append(c.found, fullCloudItem(row))
+			sc.scanItems = append(sc.scanItems, fullCloudItem(row))
 		}
-		if it, due := c.cloudItem(row); due && !listed[it.title] {
-			c.found = append(c.found, it)
+		if it, due := sc.cloudItem(row); due && !listed[it.title] {
+			sc.scanItems = append(sc.scanItems, it)
 			listed[it.title] = true
 		}
 	}
@@ -43,26 +43,26 @@ func fullCloudItem(row *fsmpb.Certificate) item {
 	return item{
 		kind: attention.CloudFull, object: name, title: "Cloud " + name + " is full in " + row.GetCluster(),
 		text: "Its teams have reached the limit of members, so new ones get no access.", action: "Give a team a cloud of its own.",
-		command:  "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
-		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
+		command:          "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
+		visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 }
 
-func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
+func (sc *stateScan) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	failed := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 	failed = failed && !row.GetRemoving()
-	needsNoAttention := !failed && (row.GetCode() == "" || !c.lasted(row.GetSinceWallMs(), cloudGrace))
+	needsNoAttention := !failed && (row.GetCode() == "" || !sc.hasLasted(row.GetSinceWallMs(), cloudGrace))
 	if row.GetRemoved() || needsNoAttention {
 		return item{}, false
 	}
 	name := row.GetProject() + "/" + row.GetCloud()
 	it := item{
 		kind: attention.CloudWaiting, object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
-		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
+		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), sc.scannedAt),
 		text:  withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
-		command:  "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
-		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
+		command:          "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
+		visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 	if failed {
 		it.kind = attention.CloudFailed
@@ -76,7 +76,7 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 }
 
 // checkIdentities adds one item for each project, because a restore suspends the identities of all clouds together.
-func (c *census) checkIdentities(view *fsm.View) {
+func (sc *stateScan) checkIdentities(view *fsm.View) {
 	listed := make(map[string]bool)
 	for cloud := range view.AllClouds() {
 		project := cloud.GetProject()
@@ -85,45 +85,45 @@ func (c *census) checkIdentities(view *fsm.View) {
 		}
 		listed[project] = true
 		lastAction := cloud.GetActions()[len(cloud.GetActions())-1] // A restore is one, too.
-		c.found = append(c.found, item{
+		sc.scanItems = append(sc.scanItems, item{
 			kind: attention.IdentitiesSuspended, object: project, title: "Identities in project " + project + " are suspended",
-			since:    httpserver.Time(lastAction.GetWallMs()),
-			text:     "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
-			action:   "Apply the clouds' files again, without the people who should have no access.",
-			command:  "keysteward clouds users list " + shell.Join(project),
-			concerns: func(caller *access.Caller) bool { return caller.SeesProject(project) },
+			since:            httpserver.Time(lastAction.GetWallMs()),
+			text:             "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
+			action:           "Apply the clouds' files again, without the people who should have no access.",
+			command:          "keysteward clouds users list " + shell.Join(project),
+			visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(project) },
 		})
 	}
 }
 
-func (c *census) checkKubernetesClusters(view *fsm.View) {
+func (sc *stateScan) checkKubernetesClusters(view *fsm.View) {
 	for k := range view.AllKubernetesClusters() {
-		c.rows++
+		sc.rows++
 		h := k.GetHealth()
 		provider := k.GetProvider()
 		cluster := k.GetMetadata().GetName()
-		c.checkClouds(view.CertificatesOn(provider, cluster))
+		sc.checkClouds(view.CertificatesOn(provider, cluster))
 		name := provider + "/" + cluster
 		expires := httpserver.Time(h.GetExpiresWallMs())
 		switch {
 		case clouds.RefusesUsers(k):
-			c.found = append(c.found, refusesUsersItem(k))
-		case h.GetCode() == clouds.CodeLoginFailed && c.lasted(h.GetSinceWallMs(), cloudGrace):
-			c.found = append(c.found, item{
+			sc.scanItems = append(sc.scanItems, refusesUsersItem(k))
+		case h.GetCode() == clouds.CodeLoginFailed && sc.hasLasted(h.GetSinceWallMs(), cloudGrace):
+			sc.scanItems = append(sc.scanItems, item{
 				kind: attention.KubernetesCluster, object: name, title: "Test logins to " + name + " fail",
 				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its kubeconfigs may not work", h.GetDetail()),
 				action: "Repair the address in users' kubeconfigs.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
-		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
-			c.found = append(c.found, item{
+		case h.GetCode() != "" && sc.hasLasted(h.GetSinceWallMs(), cloudGrace):
+			sc.scanItems = append(sc.scanItems, item{
 				kind: attention.KubernetesCluster, object: name, title: "Kubernetes cluster " + name + " is not usable",
 				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
 				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
-		case !expires.IsZero() && expires.Sub(c.taken) < credentialNotice:
-			c.found = append(c.found, item{
+		case !expires.IsZero() && expires.Sub(sc.scannedAt) < credentialNotice:
+			sc.scanItems = append(sc.scanItems, item{
 				kind: attention.KubernetesCredential, object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
 				text:   "After " + expires.Format("2 January 15:04 MST") + " its clouds are not updated and their certificates not renewed.",
 				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",

@@ -23,18 +23,18 @@ const (
 	memberGrace = 30 * time.Second
 )
 
-const clusterStatus = "keysteward cluster status"
+const clusterStatusCommand = "keysteward cluster status"
 
-func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) []item {
+func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Check) []item {
 	if status.LeaderID != "" {
 		return nil
 	}
 	it := item{
-		kind: attention.NoLeader, title: "No leader", concerns: everybody, command: clusterStatus,
-		text:   s.outageText() + ". A majority of the nodes must reach each other.",
+		kind: attention.NoLeader, title: "No leader", visibleToLimited: allCallers, command: clusterStatusCommand,
+		text:   ov.outageText() + ". A majority of the nodes must reach each other.",
 		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
-	if !s.unused.Validators {
+	if !ov.unused.Validators {
 		it.text += " Pods that have keystores can still sign."
 	}
 	if status.LastContact >= 0 {
@@ -42,8 +42,8 @@ func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) [
 		it.grace = electionGrace
 	}
 	var unreachable []string
-	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable && !s.reports[m.ID].lostDisk {
+	for _, m := range ov.cluster.Members {
+		if m.State == wire.MemberStateUnreachable && !ov.reports[m.ID].lostDisk {
 			unreachable = append(unreachable, m.Name)
 		}
 	}
@@ -55,21 +55,21 @@ func (s *snapshot) leaderItems(status node.Status, checks func() []node.Check) [
 	} else {
 		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
 	}
-	if len(s.cluster.Members) == 0 {
+	if len(ov.cluster.Members) == 0 {
 		explainEmptyNode(&it, checks())
 	} else {
-		s.blameDisks(&it)
+		ov.explainByLostDisks(&it)
 	}
 	return []item{it}
 }
 
-func (s *snapshot) memberItems() (items []item) {
-	for _, m := range s.cluster.Members {
+func (ov *fullOverview) memberItems() (items []item) {
+	for _, m := range ov.cluster.Members {
 		unreachable := m.State == wire.MemberStateUnreachable
-		if by := s.cannotDial(m.ID); len(by) > 0 {
+		if by := ov.cannotDial(m.ID); len(by) > 0 {
 			items = append(items, undialableItem(m, by))
 		} else if unreachable {
-			items = append(items, s.unreachableItem(m))
+			items = append(items, ov.unreachableItem(m))
 		}
 		if unreachable {
 			continue
@@ -77,8 +77,8 @@ func (s *snapshot) memberItems() (items []item) {
 		if m.Lag > maxLag {
 			items = append(items, laggingItem(m, fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag)))
 		}
-		items = append(items, s.clockItems(m)...)
-		r := s.reports[m.ID]
+		items = append(items, ov.clockItems(m)...)
+		r := ov.reports[m.ID]
 		if r.CertificateWarning != "" {
 			items = append(items, item{
 				kind: attention.CertificateExpiring, object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
@@ -87,7 +87,7 @@ func (s *snapshot) memberItems() (items []item) {
 			})
 		}
 		for name, detail := range r.Failing {
-			followsFromNoLeader := s.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
+			followsFromNoLeader := ov.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
 			if !followsFromNoLeader && !r.reportedElsewhere(name) {
 				items = append(items, checkItem(m, name, detail))
 			}
@@ -97,7 +97,7 @@ func (s *snapshot) memberItems() (items []item) {
 }
 
 // reportedElsewhere reports whether a failing check is part of another item than that of [checkItem].
-func (r received) reportedElsewhere(check string) bool {
+func (r receivedReport) reportedElsewhere(check string) bool {
 	switch check {
 	case node.CommitsCheck, clockCheck:
 		return true
@@ -113,16 +113,16 @@ func (r received) reportedElsewhere(check string) bool {
 	return strings.HasPrefix(check, "tls-")
 }
 
-func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
-	if s.reports[m.ID].lostDisk {
+func (ov *fullOverview) unreachableItem(m wire.MemberFigures) item {
+	if ov.reports[m.ID].lostDisk {
 		return lostDiskItem(m)
 	}
 	it := item{
 		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
-		text: "The cluster stops if another node fails.", command: clusterStatus,
+		text: "The cluster stops if another node fails.", command: clusterStatusCommand,
 		action: "Start the node, or repair its network. If it has a new address, run keysteward cluster join with that address.",
 	}
-	if n := s.cluster.FailureTolerance; s.cluster.Leader == "" {
+	if n := ov.cluster.FailureTolerance; ov.cluster.Leader == "" {
 		it.text = "It cannot help to elect a leader."
 		it.action = "Start the node, or repair its network. If it has a new address, restart the others with that in --peers."
 	} else if n > 0 {
@@ -200,8 +200,8 @@ func learnedNetworkItem(m wire.MemberFigures, detail string) item {
 	}
 }
 
-func (s *snapshot) backupItems() (items []item) {
-	b := s.cluster.Backups
+func (ov *fullOverview) backupItems() (items []item) {
+	b := ov.cluster.Backups
 	if b.Failures > 0 {
 		items = append(items, item{
 			kind: attention.BackupFailing, title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
@@ -220,23 +220,23 @@ func (s *snapshot) backupItems() (items []item) {
 	return items
 }
 
-func (s *snapshot) restoreItems(view *fsm.View) []item {
+func (ov *fullOverview) restoreItems(view *fsm.View) []item {
 	if !view.RestoreOpen() {
 		return nil
 	}
 	it := item{
 		kind: attention.RestoreUnconfirmed, title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
-		concerns: everybody,
-		text:     "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
+		visibleToLimited: allCallers,
+		text:             "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
 		action: "Stop the old cluster and every validator with a keystore that the assignments do not list for it, then confirm. " +
 			"A key that signs in two places is slashed.",
 		command: "keysteward restore status",
 	}
-	if s.unused.Validators {
+	if ov.unused.Validators {
 		it.action = "Stop the old cluster, then confirm."
 		it.text = "Logical clouds do not change."
 	}
-	if s.unused.Validators && s.unused.Clouds {
+	if ov.unused.Validators && ov.unused.Clouds {
 		it.text = "The cluster has the state of a backup."
 	}
 	return []item{it}

@@ -8,43 +8,43 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// stall returns why writes do not commit, or "" if they do. The member that is furthest ahead decides, and so does the leader: one
+// commitStallReason returns why writes do not commit, or "" if they do. The member that is furthest ahead decides, and so does the leader: one
 // that is behind them may only lack a commit that has happened.
-func (s *snapshot) stall(status node.Status) (detail string) {
+func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	var newest uint64
-	for _, r := range s.reports {
+	for _, r := range ov.reports {
 		newest = max(newest, r.Applied)
 	}
 	if status.AppliedIndex > newest { // The reports are older than the last commit.
 		return ""
 	}
-	for _, m := range s.cluster.Members {
-		r := s.reports[m.ID]
+	for _, m := range ov.cluster.Members {
+		r := ov.reports[m.ID]
 		if !r.unreachable && r.Applied == newest {
 			detail = cmp.Or(detail, r.Failing[node.CommitsCheck])
 		}
 	}
-	if leader := s.reports[status.ElectedID]; !leader.unreachable {
+	if leader := ov.reports[status.ElectedID]; !leader.unreachable {
 		detail = cmp.Or(leader.Failing[node.CommitsCheck], detail)
 	}
 	return detail
 }
 
 // commitItems needs no grace, because the check has one. Without an elected leader, the item for that says the same.
-func (s *snapshot) commitItems(status node.Status) (items []item) {
+func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	if status.ElectedID == "" {
 		return nil
 	}
-	if detail := s.stall(status); detail != "" {
+	if detail := ov.commitStallReason(status); detail != "" {
 		return []item{{
-			kind: attention.WritesStalled, title: "Writes do not commit", concerns: everybody, command: clusterStatus,
-			text: withReason(s.outageText(), detail),
+			kind: attention.WritesStalled, title: "Writes do not commit", visibleToLimited: allCallers, command: clusterStatusCommand,
+			text: withReason(ov.outageText(), detail),
 			action: "Repair any member that another item names. Otherwise check that large packets pass between the members (MTU), " +
 				"and that a majority of their disks write.",
 		}}
 	}
-	for _, m := range s.cluster.Members {
-		detail := s.reports[m.ID].Failing[node.CommitsCheck]
+	for _, m := range ov.cluster.Members {
+		detail := ov.reports[m.ID].Failing[node.CommitsCheck]
 		if detail != "" && m.State == wire.MemberStateLagging && m.Lag <= maxLag {
 			items = append(items, laggingItem(m, withReason("The other members commit writes, but its /readyz reports", detail)))
 		}
@@ -55,6 +55,6 @@ func (s *snapshot) commitItems(status node.Status) (items []item) {
 func laggingItem(m wire.MemberFigures, text string) item {
 	return item{
 		kind: attention.MemberLagging, object: m.ID, title: m.Name + " lags behind", grace: memberGrace, text: text,
-		action: "Check its disk, processor and network, also for large packets (MTU).", command: clusterStatus,
+		action: "Check its disk, processor and network, also for large packets (MTU).", command: clusterStatusCommand,
 	}
 }

@@ -21,18 +21,18 @@ import (
 const settingsGrace = 5 * time.Minute
 
 // signers iterates over the names and reports of the reachable members that have a remote signer.
-func (s *snapshot) signers() iter.Seq2[string, beacon.ConfirmReport] {
+func (ov *fullOverview) signers() iter.Seq2[string, beacon.ConfirmReport] {
 	return func(yield func(string, beacon.ConfirmReport) bool) {
-		for _, m := range s.cluster.Members {
-			if r := s.reports[m.ID]; r.Signer && m.State != wire.MemberStateUnreachable && !yield(m.Name, r.Confirmation) {
+		for _, m := range ov.cluster.Members {
+			if r := ov.reports[m.ID]; r.Signer && m.State != wire.MemberStateUnreachable && !yield(m.Name, r.Confirmation) {
 				return
 			}
 		}
 	}
 }
 
-func (s *snapshot) confirmations() (list []wire.Confirmation) {
-	for member, r := range s.signers() {
+func (ov *fullOverview) confirmations() (list []wire.Confirmation) {
+	for member, r := range ov.signers() {
 		if r.Needed == 0 {
 			continue
 		}
@@ -49,12 +49,12 @@ func (s *snapshot) confirmations() (list []wire.Confirmation) {
 
 // confirmationItems returns the problems with attestation confirmation that need an operator's attention. Confirmation means
 // that the remote signer checks an attestation against beacon nodes before signing it. Attestations that this check refused
-// are reported by [snapshot.refusalItems] instead.
-func (s *snapshot) confirmationItems() (items []item) {
+// are reported by [fullOverview.refusalItems] instead.
+func (ov *fullOverview) confirmationItems() (items []item) {
 	differing := make(map[string]beacon.View)
 	bySettings := make(map[string][]string)
-	for member, r := range s.signers() {
-		items = append(items, doubtItems(member, r)...)
+	for member, r := range ov.signers() {
+		items = append(items, unconfirmedVoteItems(member, r)...)
 		for _, v := range r.Views {
 			if v.State == beacon.ViewDiffers {
 				differing[v.Host] = v
@@ -89,8 +89,8 @@ func (s *snapshot) confirmationItems() (items []item) {
 
 // adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a beacon node is syncing, or
 // has fallen silent while it was against.
-func (s *snapshot) adviceOnSyncing() string {
-	for _, r := range s.signers() {
+func (ov *fullOverview) adviceOnSyncing() string {
+	for _, r := range ov.signers() {
 		for _, v := range r.Views {
 			if v.Against {
 				return " Beacon node " + v.Host + " was against before it fell silent, and stays so until it agrees again. Start it and its " +
@@ -107,7 +107,7 @@ func (s *snapshot) adviceOnSyncing() string {
 	return ""
 }
 
-func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
+func unconfirmedVoteItems(member string, r beacon.ConfirmReport) (items []item) {
 	if d := r.Unconfirmed; d.Count > 0 {
 		items = append(items, item{
 			kind: attention.AttestationUnconfirmed, object: member, title: member + " signs attestations without confirmation",
@@ -127,14 +127,14 @@ func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 }
 
 // unverifiedItems names the members that fail votes because their beacon nodes say nothing about them.
-func (s *snapshot) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
-	isTelling := func(r wire.SigningRefusals) bool {
+func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
+	isSignificant := func(r wire.SigningRefusals) bool {
 		isOneLateBlock := r.Reason == string(signerreason.Unavailable) && r.Last.Sub(r.First) < conflictGrace
-		return 2*r.Unverified > r.Count && !isOneLateBlock && !s.isOver(view, r, epoch)
+		return 2*r.Unverified > r.Count && !isOneLateBlock && !ov.refusalsEnded(view, r, epoch)
 	}
-	for _, m := range s.cluster.Members {
-		refusals := s.reports[m.ID].Refusals
-		i := slices.IndexFunc(refusals, isTelling)
+	for _, m := range ov.cluster.Members {
+		refusals := ov.reports[m.ID].Refusals
+		i := slices.IndexFunc(refusals, isSignificant)
 		if i < 0 || m.State == wire.MemberStateUnreachable {
 			continue
 		}
@@ -149,11 +149,11 @@ func (s *snapshot) unverifiedItems(view *fsm.View, epoch time.Duration) (items [
 
 // wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes, and only briefly, while another
 // member can confirm them. The proxy then takes them there.
-func (s *snapshot) wentToAnotherMember(r wire.SigningRefusals) bool {
+func (ov *fullOverview) wentToAnotherMember(r wire.SigningRefusals) bool {
 	if !allUnverified(r) || r.Last.Sub(r.First) >= conflictGrace {
 		return false
 	}
-	for _, report := range s.signers() {
+	for _, report := range ov.signers() {
 		agreeing := 0
 		for _, v := range report.Views {
 			if v.State == beacon.ViewAgrees {

@@ -12,12 +12,12 @@ import (
 
 // blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will burn such deposits. A custom
 // network may never get that fork, so there the item needs evidence of one.
-func (s *snapshot) blsDepositItems(view *fsm.View, cfg Config) []item {
+func (ov *fullOverview) blsDepositItems(view *fsm.View, cfg Config) []item {
 	isUnknown := func(f beacon.Fork) bool { return f.Name != "" && !f.IsKnown() }
 	held := waiting.Code(view.DepositStatus().GetCode()) == waiting.BLSCredentials
-	forkComes := held || isUnknown(s.outlook.Fork) || slices.ContainsFunc(s.outlook.Scheduled, isUnknown)
-	threatened := forkComes || slices.Contains(validator.NetworkNames(), cfg.Network)
-	if !cfg.BLSDeposits || !threatened {
+	forkExpected := held || isUnknown(ov.outlook.Fork) || slices.ContainsFunc(ov.outlook.Scheduled, isUnknown)
+	atRisk := forkExpected || slices.Contains(validator.NetworkNames(), cfg.Network)
+	if !cfg.BLSDeposits || !atRisk {
 		return nil
 	}
 	return []item{{

@@ -16,10 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const depositsList = "keysteward deposits list"
+const depositsListCommand = "keysteward deposits list"
 
 // depositAdvice is keyed by the reason why deposits are waiting. Its entries override the default grace period and the
-// suggested action in [census.waitingItem].
+// suggested action in [stateScan.waitingItem].
 var depositAdvice = map[waiting.Code]struct {
 	grace  time.Duration
 	action string
@@ -38,8 +38,8 @@ var depositAdvice = map[waiting.Code]struct {
 	waiting.SearchingSeed:    {grace: time.Hour},
 }
 
-func (c *census) podsWait(caller *access.Caller) bool {
-	return slices.ContainsFunc(c.byKeys, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
+func (sc *stateScan) podsWait(caller *access.Caller) bool {
+	return slices.ContainsFunc(sc.largestNamespaces, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
 }
 
 // awaitsSetup reports whether a cluster is meant for validators, because it has a network or a pool, but has no key yet. A
@@ -51,18 +51,18 @@ func awaitsSetup(view *fsm.View, network string) bool {
 	return hasState && forValidators && !hasAny(view.Keys(nil))
 }
 
-func (c *census) seedItem(text string) item {
+func (sc *stateScan) seedItem(text string) item {
 	return item{
-		kind: attention.SeedMissing, title: "The cluster has no seed", text: text, concerns: c.podsWait,
+		kind: attention.SeedMissing, title: "The cluster has no seed", text: text, visibleToLimited: sc.podsWait,
 		action:  "If this cluster replaces a lost one, restore a backup. Otherwise set the seed and keep its mnemonic, or import keys.",
 		command: "keysteward init",
 	}
 }
 
-func (c *census) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
+func (sc *stateScan) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
 	it := item{
 		kind: attention.DepositsStopped, object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
-		since: httpserver.Time(stop.GetSinceWallMs()), concerns: c.podsWait, command: "keysteward deposits resume",
+		since: httpserver.Time(stop.GetSinceWallMs()), visibleToLimited: sc.podsWait, command: "keysteward deposits resume",
 	}
 	kinds := fsm.StopKindsOf(stop.GetReason())
 	it.text = withReason(stopAdvice[kinds[0]].text, stop.GetReason())
@@ -102,15 +102,15 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 const searchGrace = 30 * time.Second
 
 // cannotSearch reports whether the seed was never searched for deposits, and the leader cannot do so.
-func (s *snapshot) cannotSearch(view *fsm.View) bool {
-	return s.reports[s.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
+func (ov *fullOverview) cannotSearch(view *fsm.View) bool {
+	return ov.reports[ov.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
 }
 
 // unsearchedItems reports a seed that may have validators which the cluster cannot find. The first
 // key ends the item, because a cluster for imported keys or genesis validators needs no search.
-func (s *snapshot) unsearchedItems(view *fsm.View, network string) []item {
+func (ov *fullOverview) unsearchedItems(view *fsm.View, network string) []item {
 	seeded := view.Secret(fsm.SecretSeed) != nil
-	if !seeded || !s.cannotSearch(view) || !awaitsSetup(view, network) {
+	if !seeded || !ov.cannotSearch(view) || !awaitsSetup(view, network) {
 		return nil
 	}
 	return []item{{
@@ -121,39 +121,39 @@ func (s *snapshot) unsearchedItems(view *fsm.View, network string) []item {
 	}}
 }
 
-func (s *snapshot) depositItems(view *fsm.View, network string) []item {
-	return append(s.paymentItems(view, network), s.unsearchedItems(view, network)...)
+func (ov *fullOverview) depositItems(view *fsm.View, network string) []item {
+	return append(ov.paymentItems(view, network), ov.unsearchedItems(view, network)...)
 }
 
-func (c *census) paymentItems(view *fsm.View, network string) (items []item) {
+func (sc *stateScan) paymentItems(view *fsm.View, network string) (items []item) {
 	for a := range view.Accounts() {
 		if stop := view.StopOf(a); stop != nil {
-			items = append(items, c.stopItem(a, stop))
+			items = append(items, sc.stopItem(a, stop))
 		}
 	}
 	status := view.DepositStatus()
-	podsWait := c.podsWait(&access.Caller{})
+	podsWait := sc.podsWait(&access.Caller{})
 	seeded := view.Secret(fsm.SecretSeed) != nil
 	switch code := waiting.Code(status.GetCode()); {
 	case view.RestoreOpen(), code == waiting.Stopped:
 	case !seeded && view.Shortfall() > 0:
-		items = append(items, c.seedItem("Pods wait for keys, which are derived from the seed."))
+		items = append(items, sc.seedItem("Pods wait for keys, which are derived from the seed."))
 	case !seeded && awaitsSetup(view, network):
-		items = append(items, c.seedItem("It has no validator keys, and cannot generate any."))
+		items = append(items, sc.seedItem("It has no validator keys, and cannot generate any."))
 	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
 	default:
-		items = append(items, c.waitingItem(status))
+		items = append(items, sc.waitingItem(status))
 	}
 	return items
 }
 
-func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
+func (sc *stateScan) waitingItem(status *fsmpb.DepositStatus) item {
 	code := waiting.Code(status.GetCode())
 	f := status.GetFunds()
 	it := item{
-		kind: attention.DepositsWaiting, title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), concerns: c.podsWait,
+		kind: attention.DepositsWaiting, title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), visibleToLimited: sc.podsWait,
 		text: withReason("Reason "+string(code), status.GetDetail()), grace: cmp.Or(depositAdvice[code].grace, 30*time.Second),
-		action: cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."), command: depositsList,
+		action: cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."), command: depositsListCommand,
 	}
 	if code != waiting.InsufficientFunds {
 		return it
@@ -165,7 +165,7 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
 	// Show the missing amount only if it is positive. It can be zero, because the stored balance can be older than the report
 	// that funds are insufficient.
-	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 {
+	if missing := parseWei(f.GetMissingWei()); missing.Sign() > 0 {
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
 		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",
 			format.Hundredths(missing, format.ETHDigits, true), it.object)

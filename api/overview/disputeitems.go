@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const chooseVersion = "Apply your present file. If the restore is meant to undo the change, run keysteward restore accept."
+const adviceChooseVersion = "Apply your present file. If the restore is meant to undo the change, run keysteward restore accept."
 
 // disputeItems reports what restores would have brought back although it was taken back. A revoked token raises none, because it
 // stays without effect.
@@ -30,9 +30,9 @@ func disputeItems(view *fsm.View) (items []item) {
 	}
 	pools := 0
 	for p := range view.Pools() {
-		if text := redirection(p); text != "" {
+		if text := changedAddresses(p); text != "" {
 			items = append(items, item{
-				kind: attention.RestoreRedirects, object: p.GetName(), concerns: hasPool(p.GetName()), text: text, action: chooseVersion,
+				kind: attention.RestoreRedirects, object: p.GetName(), visibleToLimited: hasPool(p.GetName()), text: text, action: adviceChooseVersion,
 				title: "A restore disputes where pool " + p.GetName() + " is paid",
 			})
 		} else if p.GetDisputed() != nil {
@@ -47,7 +47,7 @@ func disputeItems(view *fsm.View) (items []item) {
 	}
 	if pools+clouds > 0 && !view.RestoreOpen() {
 		items = append(items, item{
-			kind: attention.RestoreDisputes, title: "A restore withholds what may have been taken back", action: chooseVersion,
+			kind: attention.RestoreDisputes, title: "A restore withholds what may have been taken back", action: adviceChooseVersion,
 			text: fmt.Sprintf("%s and %s are not as in the backup.", format.Plural(pools, "pool"), format.Plural(clouds, "logical cloud")),
 		})
 	}
@@ -58,8 +58,8 @@ func disputeItems(view *fsm.View) (items []item) {
 	return items
 }
 
-// redirection names the addresses in which the two versions of a disputed pool differ.
-func redirection(p *fsmpb.Pool) (text string) {
+// changedAddresses names the addresses in which the two versions of a disputed pool differ.
+func changedAddresses(p *fsmpb.Pool) (text string) {
 	name := func(what string, of func(*fsmpb.PoolSettings) []byte) {
 		saved := of(p.GetDisputed().GetBackup())
 		earlier := of(p.GetDisputed().GetDiscarded())

@@ -21,11 +21,11 @@ type overdueExits struct {
 // overdueExitItems returns one item for each pool with submitted exits that the chain still lacks. It needs only the replicated
 // state, so a change of the leader neither ends nor delays an item.
 func overdueExitItems(view *fsm.View, now time.Time, epoch time.Duration) (items []item) {
-	patience := beacon.ExitOverdueAfter(epoch)
+	overdueAfter := beacon.ExitOverdueAfter(epoch)
 	byPool := make(map[string]overdueExits)
 	for k, exit := range view.AwaitedExits() {
 		submitted := httpserver.Time(exit.GetSinceWallMs())
-		if now.Sub(submitted) < patience {
+		if now.Sub(submitted) < overdueAfter {
 			continue
 		}
 		overdue := byPool[view.PoolOf(k)]
@@ -39,7 +39,7 @@ func overdueExitItems(view *fsm.View, now time.Time, epoch time.Duration) (items
 	for pool, overdue := range byPool {
 		key := httpserver.Hex(overdue.key)
 		items = append(items, item{
-			kind: attention.ExitOverdue, object: pool, concerns: hasPool(pool), since: overdue.submitted.Add(patience),
+			kind: attention.ExitOverdue, object: pool, visibleToLimited: hasPool(pool), since: overdue.submitted.Add(overdueAfter),
 			title: "Exits of pool " + pool + " do not reach the chain",
 			text:  fmt.Sprintf("The beacon chain lacks %s. The oldest is that of key %s.", format.Plural(overdue.count, "submitted exit"), key),
 			action: "Sign each exit with keysteward keys exit PUBLICKEY --print, and submit it elsewhere, such as to another beacon node. " +

@@ -21,23 +21,23 @@ type tokenGroup []access.ExpiringToken
 
 // tokenItems returns the items about expiring tokens. The tokens of pods are often created together, so those with the same
 // namespace, pools and state share one item.
-func (s *snapshot) tokenItems() (items []item) {
+func (ov *fullOverview) tokenItems() (items []item) {
 	type groupKey struct {
 		id, namespace, pools string
 		expired, stopsDuties bool
 	}
 	groups := make(map[groupKey]tokenGroup)
-	for _, t := range s.tokens {
+	for _, t := range ov.tokens {
 		key := groupKey{id: t.Caller.Credential}
 		if pod := t.Caller.Pod; pod != nil {
 			key = groupKey{
-				namespace: pod.Namespace, pools: strings.Join(t.Caller.Pools, ","), expired: !s.at.Before(t.Expires), stopsDuties: t.StopsDuties,
+				namespace: pod.Namespace, pools: strings.Join(t.Caller.Pools, ","), expired: !ov.at.Before(t.Expires), stopsDuties: t.StopsDuties,
 			}
 		}
 		groups[key] = append(groups[key], t)
 	}
 	for _, g := range groups {
-		items = append(items, g.item(s.at))
+		items = append(items, g.item(ov.at))
 	}
 	return items
 }
@@ -46,20 +46,20 @@ func (g tokenGroup) item(now time.Time) item {
 	first := g[0]
 	expired := !now.Before(first.Expires)
 	it := item{
-		kind: attention.TokenExpiring, object: first.Caller.Credential, since: first.Notice, concerns: g.concerns,
-		title:  g.subject() + g.choose(" expires soon", " expire soon"),
-		text:   g.choose("It expires", "The first of "+g.names()+" expires") + " at " + timeText(first.Expires) + ".",
+		kind: attention.TokenExpiring, object: first.Caller.Credential, since: first.Notice, visibleToLimited: g.visibleToLimited,
+		title:  g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
+		text:   g.singularOrPlural("It expires", "The first of "+g.names()+" expires") + " at " + timeText(first.Expires) + ".",
 		action: g.action(), command: g.command(expired),
 	}
 	if expired {
 		it.since = first.Expires
-		it.title = g.subject() + g.choose(" has expired", " have expired")
-		it.text = g.choose("It expired", "The first of "+g.names()+" expired") + " at " + timeText(first.Expires) + "."
+		it.title = g.subject() + g.singularOrPlural(" has expired", " have expired")
+		it.text = g.singularOrPlural("It expired", "The first of "+g.names()+" expired") + " at " + timeText(first.Expires) + "."
 	}
 	switch {
 	case first.StopsDuties:
 		it.kind = attention.TokenExpired
-		it.text += " Validators still send " + g.choose("it", "them") + ", and miss their duties."
+		it.text += " Validators still send " + g.singularOrPlural("it", "them") + ", and miss their duties."
 	case first.Caller.Pod != nil:
 		it.text += " A pod cannot sign without a valid token."
 	default:
@@ -68,8 +68,8 @@ func (g tokenGroup) item(now time.Time) item {
 	return it
 }
 
-// choose returns the singular wording if the group has one token, and the plural wording otherwise.
-func (g tokenGroup) choose(one, several string) string {
+// singularOrPlural returns the singular wording if the group has one token, and the plural wording otherwise.
+func (g tokenGroup) singularOrPlural(one, several string) string {
 	if len(g) == 1 {
 		return one
 	}
@@ -99,7 +99,7 @@ func (g tokenGroup) action() string {
 	if g[0].InFile {
 		return "Change its expiry in the file of --token-hashes on every node, or remove it there if it is no longer needed."
 	}
-	return g.choose("Extend it: its holder needs no change. If it is no longer needed, revoke it.",
+	return g.singularOrPlural("Extend it: its holder needs no change. If it is no longer needed, revoke it.",
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
 }
 
@@ -123,20 +123,20 @@ func (g tokenGroup) command(expired bool) string {
 	return shell.Join(words...)
 }
 
-// concerns reports whether the expiry warning for these tokens is shown to a caller with restricted access. Every token in the
+// visibleToLimited reports whether the expiry warning for these tokens is shown to a caller with restricted access. Every token in the
 // group must be the caller's own, or belong to a pod that the caller may see.
-func (g tokenGroup) concerns(c *access.Caller) bool {
+func (g tokenGroup) visibleToLimited(c *access.Caller) bool {
 	return !slices.ContainsFunc(g, func(t access.ExpiringToken) bool {
 		pod := t.Caller.Pod
 		return c.Key() != t.Caller.Key() && (pod == nil || !c.Sees(pod.Namespace, pod.Name))
 	})
 }
 
-// blameTokens checks whether expired tokens may explain why a pool lacks working validator clients. If so, it changes the
+// explainByExpiredTokens checks whether expired tokens may explain why a pool lacks working validator clients. If so, it changes the
 // pool's attention item to advise extending those tokens.
-func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
+func (ov *fullOverview) explainByExpiredTokens(it *item, view *fsm.View, pool string) {
 	var refused tokenGroup
-	for _, t := range s.tokens {
+	for _, t := range ov.tokens {
 		if t.StopsDuties && t.MayServe(view, pool) {
 			refused = append(refused, t)
 		}
@@ -144,8 +144,8 @@ func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
 	if len(refused) == 0 {
 		return
 	}
-	it.text += " Its pods are refused with " + refused.choose("an expired token", "expired tokens") + "."
-	it.action = "Extend the expired " + refused.choose("token ", "tokens ") + refused.names() + "."
+	it.text += " Its pods are refused with " + refused.singularOrPlural("an expired token", "expired tokens") + "."
+	it.action = "Extend the expired " + refused.singularOrPlural("token ", "tokens ") + refused.names() + "."
 	it.command = "keysteward tokens list --state expired"
 	if len(refused) <= maxNamedTokens && !slices.ContainsFunc(refused, func(t access.ExpiringToken) bool { return t.InFile }) {
 		it.command = refused.command(true)
@@ -154,15 +154,15 @@ func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
 
 // clientCertificateItems returns an attention item for each expiring client certificate that a validator uses. A certificate
 // is listed once, even if several members report it.
-func (s *snapshot) clientCertificateItems() (items []item) {
+func (ov *fullOverview) clientCertificateItems() (items []item) {
 	bySerial := make(map[string]access.CertificateUse)
-	for _, m := range s.cluster.Members {
+	for _, m := range ov.cluster.Members {
 		// Skip an unreachable member. Its last report is stale, and would keep warning about certificates that have been
 		// replaced since.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
-		for _, c := range s.reports[m.ID].Uses.Certificates {
+		for _, c := range ov.reports[m.ID].Uses.Certificates {
 			bySerial[c.Serial] = c
 		}
 	}

@@ -41,7 +41,7 @@ func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
 	}
 }
 
-func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigures, wire.DepositFigures) {
+func (sc *stateScan) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigures, wire.DepositFigures) {
 	k := wire.KeyFigures{Counts: make(map[string]int64), Namespaces: []wire.NamespaceFigures{}}
 	d := wire.DepositFigures{Counts: make(map[string]int64)}
 	add := func(keys, deposits []uint64) {
@@ -52,7 +52,7 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 	if !caller.Limited() {
 		add(view.Meta().GetKeyCounts(), view.Meta().GetDepositCounts())
 	}
-	for _, n := range c.byKeys {
+	for _, n := range sc.largestNamespaces {
 		if !caller.Sees(n.name, "") {
 			continue
 		}
@@ -131,9 +131,9 @@ func addShares(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, all *s
 	}
 }
 
-func (c *census) cloudFigures(caller *access.Caller) wire.CloudFigures {
+func (sc *stateScan) cloudFigures(caller *access.Caller) wire.CloudFigures {
 	sum := wire.CloudFigures{Counts: make(map[string]int64)}
-	for name, p := range c.projects {
+	for name, p := range sc.projects {
 		if !caller.SeesProject(name) {
 			continue
 		}
@@ -146,18 +146,18 @@ func (c *census) cloudFigures(caller *access.Caller) wire.CloudFigures {
 	return sum
 }
 
-func wei(decimal string) *big.Int {
+func parseWei(decimal string) *big.Int {
 	if n, ok := new(big.Int).SetString(decimal, 10); ok {
 		return n
 	}
 	return new(big.Int)
 }
 
-func (s *Service) money(f *fsmpb.Funds) wire.Money {
+func (s *Service) moneyFigures(f *fsmpb.Funds) wire.Money {
 	if len(f.GetAccount()) == 0 {
 		return wire.Money{}
 	}
-	left := new(big.Int).Sub(wei(f.GetBalanceWei()), wei(f.GetInFlightWei()))
+	left := new(big.Int).Sub(parseWei(f.GetBalanceWei()), parseWei(f.GetInFlightWei()))
 	if left.Sign() < 0 {
 		left.SetInt64(0)
 	}
@@ -169,9 +169,9 @@ func (s *Service) money(f *fsmpb.Funds) wire.Money {
 		return m
 	}
 	m.MaxFeeWei = strconv.FormatUint(s.cfg.MaxFeeWei, 10)
-	if left.Sub(left, wei(f.GetWaitingWei())).Sign() > 0 {
+	if left.Sub(left, parseWei(f.GetWaitingWei())).Sign() > 0 {
 		m.KeysLeft = math.MaxInt64 // On a test chain, the balance can be so large that the number of keys overflows.
-		if left.Div(left, s.cfg.KeyCost(wei(f.GetGasPriceWei()))).IsInt64() {
+		if left.Div(left, s.cfg.KeyCost(parseWei(f.GetGasPriceWei()))).IsInt64() {
 			m.KeysLeft = left.Int64()
 		}
 	}
@@ -187,12 +187,12 @@ func failingPods(objects []wire.ObjectHealth) (n int) {
 	return n
 }
 
-// commits merges the members' commit times of the last hour. If a minute had two leaders, it uses the slower times.
-func (s *snapshot) commits() []wire.CommitMinute {
+// commitTimes merges the members' commit times of the last hour. If a minute had two leaders, it uses the slower times.
+func (ov *fullOverview) commitTimes() []wire.CommitMinute {
 	minutes := make(map[int64]wire.CommitMinute)
-	for _, r := range s.reports {
+	for _, r := range ov.reports {
 		for _, m := range r.Commits {
-			if other := minutes[m.Start.Unix()]; s.at.Sub(m.Start) < time.Hour {
+			if other := minutes[m.Start.Unix()]; ov.at.Sub(m.Start) < time.Hour {
 				m.Entries += other.Entries
 				m.MedianMs = max(m.MedianMs, other.MedianMs)
 				m.P99Ms = max(m.P99Ms, other.P99Ms)

@@ -16,11 +16,11 @@ import (
 const forkTimeLayout = "2 January 2006 15:04 MST"
 
 // outlookItems returns the items about the chain as a whole.
-func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
-	o := s.outlook
-	for _, f := range o.UnknownForks(s.at.Add(beacon.ForkNotice)) {
+func (ov *fullOverview) outlookItems(epoch time.Duration) (items []item) {
+	o := ov.outlook
+	for _, f := range o.UnknownForks(ov.at.Add(beacon.ForkNotice)) {
 		items = append(items, item{
-			kind: attention.ForkUnknown, object: f.Name, concerns: everybody, title: "This version does not know the fork " + f.Name,
+			kind: attention.ForkUnknown, object: f.Name, visibleToLimited: allCallers, title: "This version does not know the fork " + f.Name,
 			text: fmt.Sprintf("It applies from epoch %d, on %s. From then on, deposits stop and the signer refuses what it cannot hash.",
 				f.Epoch, f.At.Format(forkTimeLayout)),
 			action: "Upgrade Keysteward and the validator clients to versions that support the fork.",
@@ -28,11 +28,11 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 	}
 	if change := o.OtherSlots; change.ToMs != 0 {
 		when := "Now"
-		if change.At.After(s.at) {
+		if change.At.After(ov.at) {
 			when = "From " + change.At.Format(forkTimeLayout)
 		}
 		items = append(items, item{
-			kind: attention.SlotLength, concerns: everybody, title: "The chain changes the length of its slots",
+			kind: attention.SlotLength, visibleToLimited: allCallers, title: "The chain changes the length of its slots",
 			text: fmt.Sprintf("%s a slot lasts %d ms, but the cluster assumes %d ms. With shorter slots, it stops signing duties.",
 				when, change.ToMs, change.FromMs),
 			action: "Upgrade Keysteward to a version that supports the change. On a custom network, check --seconds-per-slot.",
@@ -40,7 +40,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 	}
 	if o.Finality.IsStalled() {
 		items = append(items, item{
-			kind: attention.ChainNotFinalizing, concerns: everybody, title: "The beacon chain does not finalize",
+			kind: attention.ChainNotFinalizing, visibleToLimited: allCallers, title: "The beacon chain does not finalize",
 			text: fmt.Sprintf("In epoch %d, the last finalized epoch is %d. Deposits wait, and each missed attestation costs more than usual.",
 				o.Finality.Present, o.Finality.Finalized),
 			action: "Compare with a beacon node of another client, because yours may be on a minority chain. Keep the validators running.",
@@ -58,7 +58,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 
 // outdatedItems names the pods that ask with a superseded fork version, and those that attest but ask for none of the fork's new
 // messages. Each pod gets one item.
-func (s *snapshot) outdatedItems(view *fsm.View, epoch time.Duration) (items []item) {
+func (ov *fullOverview) outdatedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	named := make(map[string]bool)
 	add := func(p *fsmpb.Pod, since time.Time, predicate, text string) {
 		it := podItem(attention.ClientOutdated, p, since)
@@ -71,17 +71,17 @@ func (s *snapshot) outdatedItems(view *fsm.View, epoch time.Duration) (items []i
 		it.action = "Update its validator client to a version that signs this fork's messages remotely (docs/validators/forks.md)."
 		items = append(items, it)
 	}
-	for _, r := range s.refusals() {
-		if r.Reason == string(signer.SupersededFork) && !s.isOver(view, r, epoch) {
+	for _, r := range ov.refusals() {
+		if r.Reason == string(signer.SupersededFork) && !ov.refusalsEnded(view, r, epoch) {
 			text := withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 			add(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}, r.First, "has missed a fork", text)
 		}
 	}
-	for _, m := range s.cluster.Members {
-		if s.reports[m.ID].unreachable {
+	for _, m := range ov.cluster.Members {
+		if ov.reports[m.ID].unreachable {
 			continue
 		}
-		for _, o := range s.reports[m.ID].Outdated {
+		for _, o := range ov.reports[m.ID].Outdated {
 			text := fmt.Sprintf("It had %d attestations signed, but no vote on a payload. Such a client also loses its blocks or their fees.",
 				o.Attestations)
 			add(&fsmpb.Pod{Namespace: o.Namespace, Name: o.Pod, Uid: o.UID}, time.Time{}, "asks for none of the messages of Gloas", text)

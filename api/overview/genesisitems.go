@@ -24,15 +24,15 @@ const epochsAfterRestore = 3
 // reasonBehind marks the item about a beacon node whose head is old.
 const reasonBehind = "behind"
 
-func isBeforeGenesis(f *facts) bool { return f.at.Before(f.genesis) }
+func isBeforeGenesis(f *causeFacts) bool { return f.at.Before(f.genesis) }
 
-func awaitsFirstBlock(f *facts) bool {
+func awaitsFirstBlock(f *causeFacts) bool {
 	stalled := waiting.Code(f.view.DepositStatus().GetCode()) == waiting.ChainStalled
 	return stalled && f.at.Before(f.genesis.Add(firstBlockGrace))
 }
 
 // findStandstill is only a guess: beacon nodes that are all stuck look like a chain without blocks.
-func findStandstill(f *facts) explainer {
+func findStandstill(f *causeFacts) explainer {
 	if f.firstItem(attention.ChainWithoutBlocks) == nil {
 		return nil
 	}
@@ -48,7 +48,7 @@ func findStandstill(f *facts) explainer {
 const resetDelay = 30 * time.Second
 
 // findReset finds a reset that has stopped the leader.
-func findReset(f *facts) explainer {
+func findReset(f *causeFacts) explainer {
 	own := f.firstItem(attention.NetworkReset)
 	leader := f.reports[f.cluster.Leader].OtherGenesis
 	if own == nil || leader == nil || !leader.Stops {
@@ -61,33 +61,33 @@ func findReset(f *facts) explainer {
 }
 
 // standstillItems says that the chain has no blocks, if the cluster's own keys may be the reason.
-func (s *snapshot) standstillItems(view *fsm.View, epoch time.Duration) []item {
-	if s.standstill == nil {
+func (ov *fullOverview) standstillItems(view *fsm.View, epoch time.Duration) []item {
+	if ov.standstill == nil {
 		return nil
 	}
-	neverBegan := s.standstill.Head == 0 && s.standstill.Overdue
+	neverStarted := ov.standstill.Head == 0 && ov.standstill.Overdue
 	confirmed := time.UnixMilli(view.Meta().GetRestore().GetConfirmedWallMs())
-	signerWaits := view.RestoreOpen() || s.at.Before(confirmed.Add(epochsAfterRestore*epoch))
-	if !neverBegan && s.unchecked == 0 && !signerWaits {
+	signerWaits := view.RestoreOpen() || ov.at.Before(confirmed.Add(epochsAfterRestore*epoch))
+	if !neverStarted && ov.uncheckedKeys == 0 && !signerWaits {
 		return nil
 	}
-	const unlessStuck = "Compare with another beacon node, because yours may be stuck. If the blocks must come from these keys, " +
+	const adviceCompareNodes = "Compare with another beacon node, because yours may be stuck. If the blocks must come from these keys, " +
 		"make sure that no other validator has them: a key that signs in two places is slashed. Then "
 	it := item{
-		kind: attention.ChainWithoutBlocks, concerns: everybody, title: "The chain has no blocks",
-		text: withReason("Genesis was at "+s.genesis.UTC().Format(forkTimeLayout), s.standstill.String()),
+		kind: attention.ChainWithoutBlocks, visibleToLimited: allCallers, title: "The chain has no blocks",
+		text: withReason("Genesis was at "+ov.genesis.UTC().Format(forkTimeLayout), ov.standstill.String()),
 		action: "Check that the validators of the genesis state run, and that the beacon node has peers and an execution client. " +
 			"A client that now imports the file of allocate --slashing-protection cannot attest: see the runbook.",
 	}
 	switch {
 	case view.RestoreOpen():
-		it.text = withReason("The restore cannot be checked for keys that sign elsewhere", s.standstill.String())
-		it.action = unlessStuck + "run keysteward restore confirm with --without-chain-check."
-	case s.unchecked > 0:
-		it.text = withReason("The check for activity of "+format.Plural(s.unchecked, "key")+" in quarantine cannot end", s.standstill.String())
-		it.action = unlessStuck + "repeat keysteward keys confirm-stopped with --without-chain-check."
-	case s.standstill.Head > 0:
-		it.text = withReason("The restore was just confirmed", s.standstill.String())
+		it.text = withReason("The restore cannot be checked for keys that sign elsewhere", ov.standstill.String())
+		it.action = adviceCompareNodes + "run keysteward restore confirm with --without-chain-check."
+	case ov.uncheckedKeys > 0:
+		it.text = withReason("The check for activity of "+format.Plural(ov.uncheckedKeys, "key")+" in quarantine cannot end", ov.standstill.String())
+		it.action = adviceCompareNodes + "repeat keysteward keys confirm-stopped with --without-chain-check."
+	case ov.standstill.Head > 0:
+		it.text = withReason("The restore was just confirmed", ov.standstill.String())
 		it.action = "If the blocks must come from this cluster's keys, wait: they sign within three epochs of the confirmation. " +
 			"Otherwise compare with another beacon node, because yours may be stuck."
 	}
@@ -95,13 +95,13 @@ func (s *snapshot) standstillItems(view *fsm.View, epoch time.Duration) []item {
 }
 
 // resetItems returns one item for all members, because they usually share their beacon nodes.
-func (s *snapshot) resetItems() []item {
+func (ov *fullOverview) resetItems() []item {
 	var answers []string
 	var expected uint64
 	allDiffer := true
 	stops := false
-	for _, m := range s.cluster.Members {
-		r := s.reports[m.ID]
+	for _, m := range ov.cluster.Members {
+		r := ov.reports[m.ID]
 		if m.State == wire.MemberStateUnreachable || r.ID == "" {
 			continue
 		}
@@ -125,7 +125,7 @@ func (s *snapshot) resetItems() []item {
 	}
 	if allDiffer {
 		it.title = "The network was reset"
-		it.concerns = everybody
+		it.visibleToLimited = allCallers
 	}
 	if stops {
 		it.text += " Members whose beacon nodes all differ sign, pay and hand out nothing."

@@ -28,14 +28,14 @@ func (s *Service) gloasDate(o beacon.Outlook) (latest beacon.Fork) {
 }
 
 // isGloasNear reports whether the fork is at most two weeks away, or as old. A chain that begins with it has nothing to prepare.
-func (s *snapshot) isGloasNear() bool {
-	return s.gloas.Epoch > 0 && s.gloas.At.Sub(s.at).Abs() <= beacon.ForkNotice
+func (ov *fullOverview) isGloasNear() bool {
+	return ov.gloas.Epoch > 0 && ov.gloas.At.Sub(ov.at).Abs() <= beacon.ForkNotice
 }
 
 // clientNotes returns what the reachable members say of validator clients. A pod can have several notes.
-func (s *snapshot) clientNotes() (notes []signer.ClientNote) {
-	for _, m := range s.cluster.Members {
-		if r := s.reports[m.ID]; !r.unreachable {
+func (ov *fullOverview) clientNotes() (notes []signer.ClientNote) {
+	for _, m := range ov.cluster.Members {
+		if r := ov.reports[m.ID]; !r.unreachable {
 			notes = append(notes, r.Clients...)
 		}
 	}
@@ -49,7 +49,7 @@ type forkCause struct {
 	problem, remedy string
 }
 
-func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
+func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 	nodes := forkCause{
 		problem: "Beacon nodes that lack the fork or have an earlier date, and would leave the chain",
 		remedy:  "Update these beacon nodes and their execution clients.",
@@ -67,16 +67,16 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 		remedy:  "Add builders to these pools, and choose maxExecutionPaymentGwei for each: with 0, a relay that only promises never wins.",
 	}
 	gas := forkCause{
-		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", s.scheduledGasLimit()),
+		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", ov.scheduledGasLimit()),
 		remedy:  "Remove gasLimit from these pools once the fork has begun, or set it to the network's.",
 	}
-	for _, n := range s.outlook.Nodes {
-		if n.Read && n.Gloas.Epoch != s.gloas.Epoch {
+	for _, n := range ov.outlook.Nodes {
+		if n.Read && n.Gloas.Epoch != ov.gloas.Epoch {
 			nodes.names = append(nodes.names, n.Host)
 		}
 	}
-	for _, n := range s.clientNotes() {
-		if n.GloasEpoch != nil && *n.GloasEpoch != s.gloas.Epoch {
+	for _, n := range ov.clientNotes() {
+		if n.GloasEpoch != nil && *n.GloasEpoch != ov.gloas.Epoch {
 			dates.names = append(dates.names, n.Namespace+"/"+n.Pod)
 		} else if n.LacksBuilderConfig {
 			pods.names = append(pods.names, n.Namespace+"/"+n.Pod)
@@ -88,16 +88,16 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 	if slices.Contains(builders.names, fsm.DefaultPool) {
 		builders.remedy += " The pool default has none: move its keys to a named pool."
 	}
-	if scheduled := s.scheduledGasLimit(); scheduled != 0 {
+	if scheduled := ov.scheduledGasLimit(); scheduled != 0 {
 		gas.names = poolsWithOtherGasLimit(view, scheduled)
 	}
 	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool { return len(c.names) == 0 })
 }
 
 // scheduledGasLimit returns 0 if no beacon node with the fork knows one.
-func (s *snapshot) scheduledGasLimit() (gas uint64) {
-	for _, n := range s.outlook.Nodes {
-		if n.Gloas.Epoch == s.gloas.Epoch {
+func (ov *fullOverview) scheduledGasLimit() (gas uint64) {
+	for _, n := range ov.outlook.Nodes {
+		if n.Gloas.Epoch == ov.gloas.Epoch {
 			gas = cmp.Or(gas, n.GasLimit)
 		}
 	}
@@ -114,29 +114,29 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 }
 
 // uncheckedForGloas says what the cluster cannot see.
-func (s *snapshot) uncheckedForGloas(view *fsm.View) string {
+func (ov *fullOverview) uncheckedForGloas(view *fsm.View) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
 		"the fork schedule of validator clients, except Lighthouse's with proxy and nodes from version 0.8.0 on",
 		"whether a client signs the fork's messages remotely",
 	}
 	var silent []string
-	for _, n := range s.outlook.Nodes {
+	for _, n := range ov.outlook.Nodes {
 		if !n.Read {
 			silent = append(silent, n.Host)
 		}
 	}
 	if len(silent) > 0 {
-		unchecked = append(unchecked, "beacon nodes that have not answered ("+someOf(silent)+")")
+		unchecked = append(unchecked, "beacon nodes that have not answered ("+firstNames(silent)+")")
 	}
-	if pools := poolsWithOtherGasLimit(view, 0); len(pools) > 0 && s.scheduledGasLimit() == 0 {
-		unchecked = append(unchecked, "gasLimit, because no beacon node has a schedule for it ("+someOf(pools)+")")
+	if pools := poolsWithOtherGasLimit(view, 0); len(pools) > 0 && ov.scheduledGasLimit() == 0 {
+		unchecked = append(unchecked, "gasLimit, because no beacon node has a schedule for it ("+firstNames(pools)+")")
 	}
 	return "Not checked: " + strings.Join(unchecked, "; ") + "."
 }
 
-// someOf lists the first of some names, each once.
-func someOf(names []string) string {
+// firstNames lists the first of some names, each once.
+func firstNames(names []string) string {
 	const listed = 5
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) > listed {
@@ -146,24 +146,24 @@ func someOf(names []string) string {
 }
 
 // gloasItems returns one item with all that the fork would break.
-func (s *snapshot) gloasItems(view *fsm.View) []item {
-	if !s.isGloasNear() {
+func (ov *fullOverview) gloasItems(view *fsm.View) []item {
+	if !ov.isGloasNear() {
 		return nil
 	}
-	causes := s.gloasCauses(view)
+	causes := ov.gloasCauses(view)
 	if len(causes) == 0 {
 		return nil
 	}
-	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.", s.gloas.Epoch, s.gloas.At.Format(forkTimeLayout))}
+	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.", ov.gloas.Epoch, ov.gloas.At.Format(forkTimeLayout))}
 	var remedies []string
 	for _, c := range causes {
-		texts = append(texts, c.problem+": "+someOf(c.names)+".")
+		texts = append(texts, c.problem+": "+firstNames(c.names)+".")
 		remedies = append(remedies, c.remedy)
 	}
-	texts = append(texts, s.uncheckedForGloas(view))
+	texts = append(texts, ov.uncheckedForGloas(view))
 	remedies = append(remedies, "The checklist is in docs/validators/forks.md.")
 	return []item{{
-		kind: attention.ForkUnprepared, object: s.gloas.Name, title: "Validators are not ready for Gloas",
+		kind: attention.ForkUnprepared, object: ov.gloas.Name, title: "Validators are not ready for Gloas",
 		text: strings.Join(texts, " "), action: strings.Join(remedies, " "),
 	}}
 }

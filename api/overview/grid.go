@@ -54,7 +54,7 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 		return wire.EpochGrid{}
 	}
 	present := clock.At(now)
-	w := window{
+	w := gridBuilder{
 		Service: s, view: s.node.View(), clock: clock, now: now,
 		first: max(0, present+1-epochs.Kept), present: present, chain: s.cfg.Reports.chainEpochs(),
 	}
@@ -66,7 +66,7 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 		} else {
 			row.Cells = w.cellsOfRow(holderOfObject(o))
 		}
-		if o.Keys > 0 || slices.ContainsFunc(row.Cells, isJudged) {
+		if o.Keys > 0 || slices.ContainsFunc(row.Cells, hasResult) {
 			rows = append(rows, row)
 		}
 	}
@@ -134,7 +134,7 @@ func lastLoss(cells []wire.EpochCell) int {
 	return -1
 }
 
-func isJudged(c wire.EpochCell) bool {
+func hasResult(c wire.EpochCell) bool {
 	return c.State != wire.EpochStateUnknown && c.State != wire.EpochStateRunning
 }
 
@@ -173,7 +173,7 @@ func describeRow(r *wire.EpochRow, first int64) {
 
 // leaderSpans returns the leaders since a time, the oldest first. The first can have begun earlier.
 func (s *Service) leaderSpans(from, now time.Time) (spans []wire.LeaderSpan) {
-	for _, l := range s.snapshot(time.Second).cluster.Leaders {
+	for _, l := range s.currentOverview(time.Second).cluster.Leaders {
 		spans = append(spans, wire.LeaderSpan{Name: l.Name, Since: l.Since})
 		if !l.Since.After(from) {
 			break

@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// window has the facts from which the cells of one grid are made. What the cluster has signed comes
+// gridBuilder has the facts from which the cells of one grid are made. What the cluster has signed comes
 // first, and what has reached the chain overrides it.
-type window struct {
+type gridBuilder struct {
 	*Service
 
 	view           *fsm.View
@@ -25,8 +25,8 @@ type window struct {
 }
 
 // signedCells converts the ledger's cells, which can be nil.
-func (w *window) signedCells(signed []epochs.Cell) []wire.EpochCell {
-	cells := make([]wire.EpochCell, w.present+1-w.first)
+func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
+	cells := make([]wire.EpochCell, b.present+1-b.first)
 	for i := range cells {
 		cells[i].State = wire.EpochStateUnknown
 		if i >= len(signed) || signed[i] == (epochs.Cell{State: epochs.Unknown}) {
@@ -41,12 +41,12 @@ func (w *window) signedCells(signed []epochs.Cell) []wire.EpochCell {
 	return cells
 }
 
-func (w *window) cellsOfRow(h epochs.Holder) []wire.EpochCell {
-	cells := w.signedCells(w.cfg.Epochs.Row(h, w.first, w.now))
+func (b *gridBuilder) cellsOfRow(h epochs.Holder) []wire.EpochCell {
+	cells := b.signedCells(b.cfg.Epochs.Row(h, b.first, b.now))
 	for i := range cells {
-		w.chain[w.first+int64(i)][h].override(&cells[i])
+		b.chain[b.first+int64(i)][h].override(&cells[i])
 	}
-	w.awaitChain(cells)
+	b.awaitChain(cells)
 	return cells
 }
 
@@ -55,7 +55,7 @@ const chainDelay = 2
 
 // awaitChain marks the latest epochs as running if the chain is about to give their results. In a
 // row that shows the chain, a signature alone does not make an epoch done.
-func (w *window) awaitChain(cells []wire.EpochCell) {
+func (b *gridBuilder) awaitChain(cells []wire.EpochCell) {
 	isFromChain := func(c wire.EpochCell) bool { return c.Source == wire.EpochSourceChain }
 	if !slices.ContainsFunc(cells, isFromChain) {
 		return
@@ -82,32 +82,32 @@ func (w *window) awaitChain(cells []wire.EpochCell) {
 	}
 }
 
-func (w *window) cellsOfKey(c *access.Caller, k *fsmpb.Key) []wire.EpochCell {
+func (b *gridBuilder) cellsOfKey(c *access.Caller, k *fsmpb.Key) []wire.EpochCell {
 	if k == nil {
-		return w.signedCells(nil)
+		return b.signedCells(nil)
 	}
-	a := w.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
+	a := b.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
 	seesPod := a != nil && c.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
-	hasPool := c.HasPool(w.view.PoolOf(k))
+	hasPool := c.HasPool(b.view.PoolOf(k))
 	if !hasPool && !seesPod {
-		return w.signedCells(nil)
+		return b.signedCells(nil)
 	}
-	cells := w.signedCells(w.cfg.Epochs.Key(w.view, k, w.first, w.now))
-	onChain := w.keyOnChain(k)
-	holder := epochs.Holder(beacon.HolderOf(w.view, k))
+	cells := b.signedCells(b.cfg.Epochs.Key(b.view, k, b.first, b.now))
+	onChain := b.keyOnChain(k)
+	holder := epochs.Holder(beacon.HolderOf(b.view, k))
 	heldSince := time.UnixMilli(a.GetSinceWallMs())
 	for i := range cells {
-		epoch := w.first + int64(i)
-		wasHeld := holder.Pod != "" && !w.clock.Start(epoch).Before(heldSince)
+		epoch := b.first + int64(i)
+		wasHeld := holder.Pod != "" && !b.clock.Start(epoch).Before(heldSince)
 		result := resultOfKey(onChain, epoch)
 		if result == (chainResult{}) && wasHeld {
-			result = w.chain[epoch][holder].ofEach(len(a.GetKeys()))
+			result = b.chain[epoch][holder].perKey(len(a.GetKeys()))
 		}
 		result.override(&cells[i])
-		if !hasPool && !wasHeld && epoch < w.present { // The key may have been another caller's.
+		if !hasPool && !wasHeld && epoch < b.present { // The key may have been another caller's.
 			cells[i] = wire.EpochCell{State: wire.EpochStateUnknown}
 		}
 	}
-	w.awaitChain(cells)
+	b.awaitChain(cells)
 	return cells
 }

@@ -27,7 +27,7 @@ type chainResult struct {
 
 // rememberChain keeps the summaries of all members, since a former leader can have an epoch that
 // this node has not seen.
-func (r *Reports) rememberChain(reports map[string]received) {
+func (r *Reports) rememberChain(reports map[string]receivedReport) {
 	for _, report := range reports {
 		s := report.Chain
 		if s == nil || s.Epoch == 0 {
@@ -35,7 +35,7 @@ func (r *Reports) rememberChain(reports map[string]received) {
 		}
 		epoch := httpserver.Int(s.Epoch)
 		if known := r.chainEpochs(); known[epoch] == nil {
-			r.chain.Store(new(known.with(epoch, s)))
+			r.chain.Store(new(known.withSummary(epoch, s)))
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (r *Reports) chainEpochs() chainEpochs {
 	return *r.chain.Load()
 }
 
-func (c chainEpochs) with(epoch int64, s *beacon.Summary) chainEpochs {
+func (c chainEpochs) withSummary(epoch int64, s *beacon.Summary) chainEpochs {
 	results := make(map[epochs.Holder]chainResult)
 	for _, g := range s.Pods {
 		if g.Pod != "" {
@@ -73,8 +73,8 @@ func resultOfGroup(g beacon.Group) chainResult {
 	}
 }
 
-// ofEach returns what a pod's result says about each of its keys: nothing, unless all fared alike.
-func (r chainResult) ofEach(keys int) chainResult {
+// perKey returns what a pod's result says about each of its keys: nothing, unless all fared alike.
+func (r chainResult) perKey(keys int) chainResult {
 	switch {
 	case r.missed == 0 && int(r.attested) >= keys:
 		return chainResult{attested: 1}
@@ -135,13 +135,13 @@ func (s *Service) keyOnChain(k *fsmpb.Key) beacon.RecentDuties {
 	}
 	for _, p := range status.Peers {
 		if p.ID == status.LeaderID && !status.IsLeader {
-			return s.cfg.Reports.askForKey(p.Raft, k.GetValidatorIndex())
+			return s.cfg.Reports.fetchKeyDuties(p.Raft, k.GetValidatorIndex())
 		}
 	}
 	return beacon.RecentDuties{}
 }
 
-func (r *Reports) askForKey(address string, index uint64) (d beacon.RecentDuties) {
+func (r *Reports) fetchKeyDuties(address string, index uint64) (d beacon.RecentDuties) {
 	ctx, cancel := context.WithTimeout(context.Background(), keyEpochsTimeout)
 	defer cancel()
 	url := "http://" + address + KeyEpochsPath + "?index=" + strconv.FormatUint(index, 10)

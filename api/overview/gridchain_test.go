@@ -15,7 +15,7 @@ func TestMemberAsksTheLeaderForTheResultsOfAKey(t *testing.T) {
 	ask := func(leader http.Handler) beacon.RecentDuties {
 		server := httptest.NewServer(leader)
 		defer server.Close()
-		return NewReports(nil, server.Client().Transport).askForKey(server.Listener.Addr().String(), 70)
+		return NewReports(nil, server.Client().Transport).fetchKeyDuties(server.Listener.Addr().String(), 70)
 	}
 	got := ask(KeyEpochs(func(index uint64) beacon.RecentDuties {
 		return beacon.RecentDuties{Epoch: index, Attested: 1, Missed: 1 << 63, MissedBlocks: 1}

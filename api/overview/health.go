@@ -13,7 +13,8 @@ import (
 )
 
 // Health has two sources: the results of an object's keys (healthresults.go), and the attention
-// items that concern it (healthitems.go). [judge.conclude] joins them for all kinds of objects.
+// items that concern it (healthitems.go). [healthEvaluator.worsenByItems] joins them for all kinds
+// of objects.
 
 // Filter selects pools, pods or a key. The zero value selects all pools and pods.
 type Filter struct {
@@ -21,33 +22,33 @@ type Filter struct {
 	Key                  []byte
 }
 
-// judge decides on health for one caller at one time.
-type judge struct {
-	*snapshot
+// healthEvaluator computes the health of pools, pods and keys for one caller at one time.
+type healthEvaluator struct {
+	*fullOverview
 
 	service *Service
 	view    *fsm.View
 	caller  *access.Caller
 	// epoch is the length of an epoch. It is 0 if the chain's clock is unknown.
 	epoch time.Duration
-	// behind is set if this node's state may lack the signatures of a whole epoch.
-	behind bool
-	// heard is when this node last heard from a leader, or zero.
-	heard time.Time
+	// stateLags is set if this node's state may lack the signatures of a whole epoch.
+	stateLags bool
+	// lastLeaderContact is when this node last heard from a leader, or zero.
+	lastLeaderContact time.Time
 	// asksLeader is set if a single key is judged. A list would cost one request for each key.
 	asksLeader bool
 	// hasPauses saves a search for each key while nothing is paused.
 	hasPauses bool
 }
 
-func (s *Service) judge(c *access.Caller, view *fsm.View) *judge {
+func (s *Service) newHealthEvaluator(c *access.Caller, view *fsm.View) *healthEvaluator {
 	age := httpserver.AgeMs(s.node)
-	j := &judge{
-		snapshot: s.snapshot(time.Second), service: s, view: view, caller: c, epoch: s.cfg.Epoch,
-		behind: age < 0 || age > max(s.cfg.Epoch, electionGrace).Milliseconds(),
+	j := &healthEvaluator{
+		fullOverview: s.currentOverview(time.Second), service: s, view: view, caller: c, epoch: s.cfg.Epoch,
+		stateLags: age < 0 || age > max(s.cfg.Epoch, electionGrace).Milliseconds(),
 	}
 	if age >= 0 {
-		j.heard = j.at.Add(-time.Duration(age) * time.Millisecond)
+		j.lastLeaderContact = j.at.Add(-time.Duration(age) * time.Millisecond)
 	}
 	for range view.Pauses() {
 		j.hasPauses = true
@@ -62,7 +63,7 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	if c.Role == "" {
 		return nil
 	}
-	j := s.judge(&c, s.node.View())
+	j := s.newHealthEvaluator(&c, s.node.View())
 	if f.Key != nil {
 		j.asksLeader = true
 		return j.keyObjects(f.Key)
@@ -70,7 +71,7 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	parts := j.podParts(f)
 	list := slices.Concat(j.poolObjects(f, parts), podObjects(parts))
 	isAll := f.Pool == "" && f.Namespace == "" && f.Pod == ""
-	s.changes.date(list, j.at, isAll && !c.Limited())
+	s.healthChanges.fillInSince(list, j.at, isAll && !c.Limited())
 	return list
 }
 
@@ -80,32 +81,34 @@ func (s *Service) HealthOfKey(c access.Caller, view *fsm.View, k *fsmpb.Key) wir
 	if c.Role == "" {
 		return wire.Health{State: wire.HealthStateUnknown, Reason: "Sign in to see its health."}
 	}
-	return s.judge(&c, view).key(k)
+	return s.newHealthEvaluator(&c, view).keyHealth(k)
 }
 
-func (j *judge) keyObjects(pubkey []byte) []wire.ObjectHealth {
-	k := j.view.Key(pubkey)
-	if k == nil || !j.listsKey(k) {
+func (e *healthEvaluator) keyObjects(pubkey []byte) []wire.ObjectHealth {
+	k := e.view.Key(pubkey)
+	if k == nil || !e.listsKey(k) {
 		return nil
 	}
 	o := wire.ObjectHealth{
-		Kind: wire.ObjectKindKey, Name: httpserver.Hex(pubkey), Keys: 1, Health: j.key(k),
-		Pool:   poolField(j.view.PoolOf(k)),
+		Kind: wire.ObjectKindKey, Name: httpserver.Hex(pubkey), Keys: 1, Health: e.keyHealth(k),
+		Pool:   poolField(e.view.PoolOf(k)),
 		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
 	}
-	o.LastSigned = j.lastAttested(pubkey)
+	o.LastSigned = e.lastAttested(pubkey)
 	return []wire.ObjectHealth{o}
 }
 
 // listsKey has the rule of [httpserver.Call.Lists].
-func (j *judge) listsKey(k *fsmpb.Key) bool {
-	if j.caller.SeesKey(k) {
+func (e *healthEvaluator) listsKey(k *fsmpb.Key) bool {
+	if e.caller.SeesKey(k) {
 		return true
 	}
-	return j.caller.InPool(j.view.PoolOf(k)) && slices.ContainsFunc(j.service.shares.PodsOf(k), j.sees)
+	return e.caller.InPool(e.view.PoolOf(k)) && slices.ContainsFunc(e.service.shares.PodsOf(k), e.seesPod)
 }
 
-func (j *judge) sees(p *fsmpb.Pod) bool { return j.caller.Sees(p.GetNamespace(), p.GetName()) }
+func (e *healthEvaluator) seesPod(p *fsmpb.Pod) bool {
+	return e.caller.Sees(p.GetNamespace(), p.GetName())
+}
 
 func poolField(name string) string {
 	if name == fsm.DefaultPool {
@@ -114,22 +117,22 @@ func poolField(name string) string {
 	return name
 }
 
-// conclude makes a state worse by the items that the caller sees. It never makes one better.
-func (j *judge) conclude(h wire.Health, items []*item) wire.Health {
-	items = j.shown(items)
-	own := h.State
+// worsenByItems makes a state worse by the items that the caller sees. It never makes one better.
+func (e *healthEvaluator) worsenByItems(h wire.Health, items []*item) wire.Health {
+	items = e.visibleItems(items)
+	stateFromResults := h.State
 	for _, it := range items {
 		if len(h.Items) < maxPerCode {
-			h.Items = append(h.Items, it.wire())
+			h.Items = append(h.Items, it.toWire())
 		}
-		state := it.impliedState(own)
+		state := it.impliedState(stateFromResults)
 		if state.Rank() < h.State.Rank() {
 			h.State = state
 			h.Since = it.since
 			h.Reason = it.title + "."
 		}
 	}
-	if h.State == own && own.Rank() <= wire.HealthStateDegraded.Rank() && len(items) > 0 {
+	if h.State == stateFromResults && stateFromResults.Rank() <= wire.HealthStateDegraded.Rank() && len(items) > 0 {
 		h.Since = cmp.Or(h.Since, items[0].since)
 	}
 	h.Since = h.Since.UTC()

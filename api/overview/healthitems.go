@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// aboutPools has the kinds whose object can be the name of a pool. Other kinds name members, hosts
+// poolItemKinds has the kinds whose object can be the name of a pool. Other kinds name members, hosts
 // or forks, which may be called like a pool.
-var aboutPools = notAttestingAnd(
+var poolItemKinds = notAttestingAnd(
 	attention.KeysIdle, attention.VotesWrong, attention.SourceNotJustified, attention.BlockMissed,
 	attention.PayloadLost, attention.ProposalsFailing, attention.BlockPaidElsewhere,
 	attention.ExitOverdue, attention.ExitLimit, attention.ExitRefused, attention.KeystoresAllowed,
@@ -30,12 +30,12 @@ type itemIndex struct {
 	inPool, inPod map[string][]*item
 }
 
-func (s *snapshot) indexItems(view *fsm.View) itemIndex {
+func (ov *fullOverview) indexItems(view *fsm.View) itemIndex {
 	x := itemIndex{
 		ofPool: map[string][]*item{}, ofPod: map[string][]*item{}, ofKey: map[string][]*item{},
 		inPool: map[string][]*item{}, inPod: map[string][]*item{},
 	}
-	for _, items := range [][]item{s.items, s.found} {
+	for _, items := range [][]item{ov.items, ov.scanItems} {
 		for i := range items {
 			x.add(view, &items[i])
 		}
@@ -51,11 +51,11 @@ func (x itemIndex) add(view *fsm.View, it *item) {
 	case k != nil:
 		x.ofKey[string(k.GetPubkey())] = append(x.ofKey[string(k.GetPubkey())], it)
 		x.inPool[view.PoolOf(k)] = append(x.inPool[view.PoolOf(k)], it)
-		if k.GetState() == held {
+		if k.GetState() == keyStateHeld {
 			x.inPod[k.GetHolder().FullName()] = append(x.inPod[k.GetHolder().FullName()], it)
 		}
 	case it.kind == attention.SigningPaused, it.object == "":
-	case slices.Contains(aboutPools, it.kind) && !strings.Contains(it.object, "/"):
+	case slices.Contains(poolItemKinds, it.kind) && !strings.Contains(it.object, "/"):
 		x.ofPool[it.object] = append(x.ofPool[it.object], it)
 	case it.kind.Area() == wire.AreaKeys:
 		x.ofPod[it.object] = append(x.ofPod[it.object], it)
@@ -76,44 +76,44 @@ func (x itemIndex) aboutPool(pool string, kinds ...*attention.Kind) (items []*it
 	return items
 }
 
-// pauses returns an item for each of the targets that is paused. None may be a key.
-func (j *judge) pauses(targets []*fsmpb.PauseTarget) (items []*item) {
+// pauseItemsOf returns an item for each of the targets that is paused. None may be a key.
+func (e *healthEvaluator) pauseItemsOf(targets []*fsmpb.PauseTarget) (items []*item) {
 	for _, t := range targets {
-		if p := j.view.Pause(t); p != nil {
+		if p := e.view.Pause(t); p != nil {
 			items = append(items, new(widePauseItem(p)))
 		}
 	}
 	return items
 }
 
-// paused describes a pause. Who paused and why is told only to callers who see its item.
-func (j *judge) paused(p *fsmpb.Pause) wire.Health {
+// pausedHealth describes a pause. Who paused and why is told only to callers who see its item.
+func (e *healthEvaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 	it := widePauseItem(p)
-	if k := j.view.PausedKey(p.GetTarget()); k != nil {
+	if k := e.view.PausedKey(p.GetTarget()); k != nil {
 		it = keyPauseItem(p, k)
 	}
 	h := wire.Health{State: wire.HealthStatePaused, Since: httpserver.Time(p.GetWallMs()), Reason: "Signing is paused."}
-	if it.isVisibleTo(j.caller) {
+	if it.isVisibleTo(e.caller) {
 		h.Reason = it.text
 	}
 	return h
 }
 
-// ofSigner returns the item which says that the remote signer signs nothing, if the object needs it.
-func (j *judge) ofSigner(r results) []*item {
-	if it := j.outageItem(); it != nil && r.remote > 0 {
+// signerOutageItems returns the item which says that the remote signer signs nothing, if the object needs it.
+func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
+	if it := e.outageItem(); it != nil && r.remote > 0 {
 		return []*item{it}
 	}
 	return nil
 }
 
-// shown adds the stand-ins, and keeps each item that the caller sees once, the most urgent first.
-func (j *judge) shown(items []*item) (shown []*item) {
+// visibleItems adds the stand-ins, and keeps each item that the caller sees once, the most urgent first.
+func (e *healthEvaluator) visibleItems(items []*item) (shown []*item) {
 	seen := make(map[itemKey]bool, len(items))
 	for _, own := range items {
 		for _, it := range append([]*item{own}, own.standIns...) {
 			key := itemKey{it.kind, it.object, it.title}
-			if !seen[key] && it.isVisibleTo(j.caller) {
+			if !seen[key] && it.isVisibleTo(e.caller) {
 				shown = append(shown, it)
 			}
 			seen[key] = true

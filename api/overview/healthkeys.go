@@ -22,47 +22,47 @@ var unusedKeys = map[fsmpb.KeyState]wire.Health{
 	fsmpb.KeyState_KEY_STATE_RETIRED:    {State: wire.HealthStateIdle, Reason: "It is retired."},
 }
 
-func (j *judge) key(k *fsmpb.Key) wire.Health {
-	items := slices.Clone(j.byObject.ofKey[string(k.GetPubkey())])
-	// The snapshot's item can be outdated, or summed up with others.
+func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
+	items := slices.Clone(e.itemsByObject.ofKey[string(k.GetPubkey())])
+	// The overview's item can be outdated, or summed up with others.
 	items = slices.DeleteFunc(items, func(it *item) bool { return strings.HasPrefix(it.object, "key ") })
-	if p := j.view.Pause(fsm.KeyTarget(k.GetPubkey())); p != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
+	if p := e.view.Pause(fsm.KeyTarget(k.GetPubkey())); p != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		items = append(items, new(keyPauseItem(p, k)))
 	}
 	if own, isUnused := unusedKeys[k.GetState()]; isUnused {
-		return j.conclude(own, append(items, j.aroundUnusedKey(k)...))
+		return e.worsenByItems(own, append(items, e.itemsAffectingUnusedKey(k)...))
 	}
-	var u *user
+	var u *keyUser
 	var pause *fsmpb.Pause
-	if k.GetState() == held {
-		h := shares.Allocated(j.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName()))
-		u = j.userOf(h)
-		pause = j.pauseOf(h)
+	if k.GetState() == keyStateHeld {
+		h := shares.Allocated(e.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName()))
+		u = e.keyUserOf(h)
+		pause = e.pauseOf(h)
 	} else {
-		u, pause = j.sharedUser(j.view.PoolByID(fsm.PoolID(k)))
+		u, pause = e.sharedPoolUser(e.view.PoolByID(fsm.PoolID(k)))
 	}
-	j.narrowToKey(u, k)
-	r := j.resultOf(k, u)
+	e.narrowToKey(u, k)
+	r := e.resultOf(k, u)
 	if r.pause == nil {
 		r = r.pausedBy(pause)
 	}
 	if pause != nil {
 		items = append(items, new(widePauseItem(pause)))
 	}
-	return j.conclude(j.byResults(r), slices.Concat(items, j.aroundKey(k, u, r), j.ofSigner(r)))
+	return e.worsenByItems(e.healthFromResults(r), slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
 }
 
 // narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if the
 // leader knows them.
-func (j *judge) narrowToKey(u *user, k *fsmpb.Key) {
-	if !j.asksLeader || u.onChain.Failing == 0 {
+func (e *healthEvaluator) narrowToKey(u *keyUser, k *fsmpb.Key) {
+	if !e.asksLeader || u.onChain.Failing == 0 {
 		return
 	}
 	const lastTwo = 0b11
-	d := j.service.keyOnChain(k)
-	isNew := j.isRecent(later(u.since, j.lastPaused.of(fsm.KeyTarget(k.GetPubkey()))))
+	d := e.service.keyOnChain(k)
+	isNew := e.isRecent(laterOf(u.since, e.lastPaused.lastPauseOf(fsm.KeyTarget(k.GetPubkey()))))
 	switch {
-	case d.Epoch < j.chain.Epoch:
+	case d.Epoch < e.chain.Epoch:
 	case d.Attested&1 != 0:
 		u.onChain = beacon.Group{Counts: beacon.Counts{Attested: 1}}
 		u.isOfKey = true
@@ -72,43 +72,43 @@ func (j *judge) narrowToKey(u *user, k *fsmpb.Key) {
 	}
 }
 
-func (j *judge) aroundUnusedKey(k *fsmpb.Key) []*item {
-	pool := j.view.PoolOf(k)
+func (e *healthEvaluator) itemsAffectingUnusedKey(k *fsmpb.Key) []*item {
+	pool := e.view.PoolOf(k)
 	switch {
 	case fsm.IsContradicted(k):
-		return []*item{new(contradictedItem(pool, []*fsmpb.Key{k}))}
+		return []*item{new(signedInQuarantineItem(pool, []*fsmpb.Key{k}))}
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && strings.HasPrefix(k.GetValidatorStatus(), "active"):
-		return j.byObject.aboutPool(pool, attention.KeysIdle, attention.PoolStopped)
+		return e.itemsByObject.aboutPool(pool, attention.KeysIdle, attention.PoolStopped)
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() != nil:
 		isOther := func(it *item) bool { return it.kind != attention.QuarantineUnproven }
-		return slices.DeleteFunc(j.byObject.aboutPod(k.GetHolder()), isOther)
+		return slices.DeleteFunc(e.itemsByObject.aboutPod(k.GetHolder()), isOther)
 	}
 	return nil
 }
 
-// aroundKey returns the items about a key's pod or pool that can be about the key.
-func (j *judge) aroundKey(k *fsmpb.Key, u *user, r results) []*item {
-	pool := j.view.PoolOf(k)
+// itemsAffectingKey returns the items about a key's pod or pool that can be about the key.
+func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResults) []*item {
+	pool := e.view.PoolOf(k)
 	var items []*item
-	if k.GetState() == held {
-		items = j.byObject.aboutPod(k.GetHolder())
+	if k.GetState() == keyStateHeld {
+		items = e.itemsByObject.aboutPod(k.GetHolder())
 	} else {
-		items = j.byObject.aboutPool(pool, attention.DutiesMissed, attention.VotesWrong)
+		items = e.itemsByObject.aboutPool(pool, attention.DutiesMissed, attention.VotesWrong)
 	}
-	if r.count[notActive]+r.count[hasExited] > 0 {
+	if r.count[outcomeNotActive]+r.count[outcomeExited] > 0 {
 		return slices.DeleteFunc(items, func(it *item) bool { return it.kind == attention.DutiesMissed && it.reason != reasonSync })
 	}
-	items = append(items, j.byObject.aboutPool(pool, attention.PoolStopped)...)
-	if j.sourceWait.counts[pool].waiting > 0 && r.count[attests] == 0 {
-		items = append(items, j.byObject.aboutPool(pool, attention.SourceNotJustified)...)
+	items = append(items, e.itemsByObject.aboutPool(pool, attention.PoolStopped)...)
+	if e.sourceWait.counts[pool].waiting > 0 && r.count[outcomeAttesting] == 0 {
+		items = append(items, e.itemsByObject.aboutPool(pool, attention.SourceNotJustified)...)
 	}
-	if k.GetState() != held {
-		items = append(items, j.aboutCopies(k)...)
+	if k.GetState() != keyStateHeld {
+		items = append(items, e.lackingCopiesItems(k)...)
 	}
 	// A key that has just attested is not among those that miss duties, unless signing is not enough.
-	isCleared := u.remote && j.at.Sub(r.lastSigned) < silentEpochs*j.epoch && u.onChain.Why != beacon.WhyLate
+	isCleared := u.remote && e.at.Sub(r.lastSigned) < silentEpochs*e.epoch && u.onChain.Why != beacon.WhyLate
 	if u.isOfKey {
-		isCleared = r.count[attests] > 0
+		isCleared = r.count[outcomeAttesting] > 0
 	}
 	return slices.DeleteFunc(items, func(it *item) bool {
 		missesAttestations := it.kind == attention.DutiesMissed && it.reason != reasonSync
@@ -116,16 +116,16 @@ func (j *judge) aroundKey(k *fsmpb.Key, u *user, r results) []*item {
 	})
 }
 
-// aboutCopies returns the pool's items about too few working pods, if the key has too few.
-func (j *judge) aboutCopies(k *fsmpb.Key) []*item {
-	pool := j.view.PoolOf(k)
-	items := j.byObject.aboutPool(pool, attention.KeysUnserved, attention.KeysLackCopies)
+// lackingCopiesItems returns the pool's items about too few working pods, if the key has too few.
+func (e *healthEvaluator) lackingCopiesItems(k *fsmpb.Key) []*item {
+	pool := e.view.PoolOf(k)
+	items := e.itemsByObject.aboutPool(pool, attention.KeysUnserved, attention.KeysLackCopies)
 	if len(items) == 0 {
 		return nil
 	}
 	var working uint32
-	for _, p := range j.service.shares.PodsOf(k) {
-		if slices.ContainsFunc(j.coverage(), func(c shares.Coverage) bool { return c.Pool == pool && c.Working[p.GetUid()] }) {
+	for _, p := range e.service.shares.PodsOf(k) {
+		if slices.ContainsFunc(e.coverage(), func(c shares.Coverage) bool { return c.Pool == pool && c.Working[p.GetUid()] }) {
 			working++
 		}
 	}
@@ -133,6 +133,6 @@ func (j *judge) aboutCopies(k *fsmpb.Key) []*item {
 		if it.kind == attention.KeysUnserved {
 			return working > 0
 		}
-		return working >= j.view.Pool(pool).GetSettings().GetCopies()
+		return working >= e.view.Pool(pool).GetSettings().GetCopies()
 	})
 }

@@ -23,26 +23,26 @@ type podPart struct {
 	pool   string
 	serves bool
 	// results counts the keys that only this pod has.
-	results results
+	results keyResults
 	// items are about the pod itself, and so concern its pool too.
 	items []*item
 }
 
 // podParts returns the selected parts that the caller sees, by name.
-func (j *judge) podParts(f Filter) (parts []podPart) {
+func (e *healthEvaluator) podParts(f Filter) (parts []podPart) {
 	selects := func(p *fsmpb.Pod, pool uint32) bool {
 		return cmp.Or(f.Namespace, p.GetNamespace()) == p.GetNamespace() && cmp.Or(f.Pod, p.GetName()) == p.GetName() &&
-			(f.Pool == "" || f.Pool == j.view.PoolName(pool)) &&
-			j.caller.SeesInPool(p.GetNamespace(), p.GetName(), j.view.PoolName(pool))
+			(f.Pool == "" || f.Pool == e.view.PoolName(pool)) &&
+			e.caller.SeesInPool(p.GetNamespace(), p.GetName(), e.view.PoolName(pool))
 	}
-	for h := range j.service.shares.Holdings(j.view) {
+	for h := range e.service.shares.Holdings(e.view) {
 		if selects(h.Pod, h.Pool) {
-			parts = append(parts, j.holder(h))
+			parts = append(parts, e.holderPart(h))
 		}
 	}
-	for r := range j.view.Requests() {
+	for r := range e.view.Requests() {
 		if selects(r.GetPod(), r.GetPool()) {
-			parts = append(parts, j.requester(r))
+			parts = append(parts, e.requesterPart(r))
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b podPart) int {
@@ -51,15 +51,15 @@ func (j *judge) podParts(f Filter) (parts []podPart) {
 	return parts
 }
 
-func (j *judge) newPart(p *fsmpb.Pod, poolID uint32) podPart {
-	pool := j.view.PoolName(poolID)
+func (e *healthEvaluator) newPart(p *fsmpb.Pod, poolID uint32) podPart {
+	pool := e.view.PoolName(poolID)
 	o := wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: p.GetNamespace(), Name: p.GetName(), Pool: poolField(pool)}
 	own := []*fsmpb.PauseTarget{fsm.PodInPoolTarget(p, pool), fsm.PodTarget(p)}
-	return podPart{ObjectHealth: o, pool: pool, items: slices.Concat(j.byObject.aboutPod(p), j.pauses(own))}
+	return podPart{ObjectHealth: o, pool: pool, items: slices.Concat(e.itemsByObject.aboutPod(p), e.pauseItemsOf(own))}
 }
 
-func (j *judge) requester(r *fsmpb.Request) podPart {
-	part := j.newPart(r.GetPod(), r.GetPool())
+func (e *healthEvaluator) requesterPart(r *fsmpb.Request) podPart {
+	part := e.newPart(r.GetPod(), r.GetPool())
 	h := wire.Health{
 		State: wire.HealthStateWaiting, Since: httpserver.Time(r.GetSinceWallMs()),
 		Reason: fmt.Sprintf("It waits for keys: %d of %d are ready.", r.GetReady(), r.GetWant()),
@@ -67,30 +67,30 @@ func (j *judge) requester(r *fsmpb.Request) podPart {
 	if r.GetBlocked() {
 		h.Reason = "It waits for keys, because an earlier pod of this name may still sign with them."
 	}
-	part.Health = j.conclude(h, part.items)
+	part.Health = e.worsenByItems(h, part.items)
 	return part
 }
 
-func (j *judge) holder(h shares.Holding) podPart {
-	part := j.newPart(h.Pod, h.Pool)
+func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
+	part := e.newPart(h.Pod, h.Pool)
 	part.Keys = len(h.Keys)
 	part.Shared = h.PoolPod != nil
 	part.serves = h.Serves()
 	if !part.serves {
 		own := wire.Health{State: wire.HealthStateIdle, Since: httpserver.Time(h.SinceWallMs), Reason: "Its keys are in quarantine."}
-		part.Health = j.conclude(own, part.items)
+		part.Health = e.worsenByItems(own, part.items)
 		return part
 	}
 	id := resultsID{pool: h.Pool, pod: h.Pod.FullName(), uid: h.Pod.GetUid(), keys: len(h.Keys), remote: h.Remote}
-	r := j.resultsOfKeys(id, slices.Values(h.Keys), j.userOf(h))
-	pause := j.pauseOf(h)
+	r := e.resultsOfKeys(id, slices.Values(h.Keys), e.keyUserOf(h))
+	pause := e.pauseOf(h)
 	r = r.pausedBy(pause)
-	own := j.byResults(r)
+	own := e.healthFromResults(r)
 	switch {
 	case pause != nil:
-		own = j.paused(pause)
+		own = e.pausedHealth(pause)
 	case part.Shared:
-		own = j.sharingPod(h.PoolPod, own)
+		own = e.sharingPodHealth(h.PoolPod, own)
 	case h.Allocation.GetCode() != "":
 		own.Reason += " The pod is terminating."
 	}
@@ -101,41 +101,41 @@ func (j *judge) holder(h shares.Holding) podPart {
 	if !part.Shared {
 		part.results = r
 	}
-	part.Health = j.conclude(own, slices.Concat(part.items, j.byObject.inPod[h.Pod.FullName()], j.aroundPod(h, r, own)))
+	part.Health = e.worsenByItems(own, slices.Concat(part.items, e.itemsByObject.inPod[h.Pod.FullName()], e.itemsAffectingPod(h, r, own)))
 	return part
 }
 
 // pauseOf returns the pause that covers all keys of a pod, or nil. No pause stops keystores.
-func (j *judge) pauseOf(h shares.Holding) *fsmpb.Pause {
-	if !h.Remote || !j.hasPauses {
+func (e *healthEvaluator) pauseOf(h shares.Holding) *fsmpb.Pause {
+	if !h.Remote || !e.hasPauses {
 		return nil
 	}
-	return j.view.FirstPause(fsm.TargetsOfPod(h.Pod, j.view.PoolName(h.Pool)))
+	return e.view.FirstPause(fsm.TargetsOfPod(h.Pod, e.view.PoolName(h.Pool)))
 }
 
-func (j *judge) userOf(h shares.Holding) *user {
-	pool := j.view.PoolName(h.Pool)
-	u := &user{remote: h.Remote, since: httpserver.Time(h.SinceWallMs)}
+func (e *healthEvaluator) keyUserOf(h shares.Holding) *keyUser {
+	pool := e.view.PoolName(h.Pool)
+	u := &keyUser{remote: h.Remote, since: httpserver.Time(h.SinceWallMs)}
 	if h.Remote {
-		u.since = later(u.since, j.lastPaused.of(fsm.TargetsOfPod(h.Pod, pool)...))
+		u.since = laterOf(u.since, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(h.Pod, pool)...))
 	}
 	holder := beacon.Holder{Pool: pool}
 	if h.PoolPod == nil {
 		holder.Namespace = h.Pod.GetNamespace()
 		holder.Pod = h.Pod.GetName()
 	}
-	u.onChain = j.groupOf(holder)
+	u.onChain = e.chainDutiesOf(holder)
 	return u
 }
 
-// aroundPod returns the items about the pod's pool or the cluster that concern the pod too.
-func (j *judge) aroundPod(h shares.Holding, r results, own wire.Health) []*item {
-	pool := j.view.PoolName(h.Pool)
+// itemsAffectingPod returns the items about the pod's pool or the cluster that concern the pod too.
+func (e *healthEvaluator) itemsAffectingPod(h shares.Holding, r keyResults, own wire.Health) []*item {
+	pool := e.view.PoolName(h.Pool)
 	var kinds []*attention.Kind
-	if r.count[notActive]+r.count[hasExited] < r.keys() {
+	if r.count[outcomeNotActive]+r.count[outcomeExited] < r.keys() {
 		kinds = append(kinds, attention.PoolStopped)
 	}
-	if j.sourceWait.counts[h.Pod.FullName()].waiting > 0 {
+	if e.sourceWait.counts[h.Pod.FullName()].waiting > 0 {
 		kinds = append(kinds, attention.SourceNotJustified)
 	}
 	if h.PoolPod != nil { // The chain does not say which pod has missed a shared key's duties.
@@ -144,29 +144,29 @@ func (j *judge) aroundPod(h shares.Holding, r results, own wire.Health) []*item 
 	if h.PoolPod != nil && own.State == wire.HealthStateFailing {
 		kinds = append(kinds, attention.KeysUnserved, attention.KeysLackCopies)
 	}
-	items := slices.Concat(j.byObject.aboutPool(pool, kinds...), j.ofSigner(r))
+	items := slices.Concat(e.itemsByObject.aboutPool(pool, kinds...), e.signerOutageItems(r))
 	if h.Remote {
-		items = append(items, j.pauses(fsm.TargetsOfPod(h.Pod, pool))...)
+		items = append(items, e.pauseItemsOf(fsm.TargetsOfPod(h.Pod, pool))...)
 	}
-	for _, it := range j.byObject.inPool[pool] {
-		if it.kind == attention.SigningPaused && it.pool != "" && r.count[isPaused] > 0 {
+	for _, it := range e.itemsByObject.inPool[pool] {
+		if it.kind == attention.SigningPaused && it.pool != "" && r.count[outcomePaused] > 0 {
 			items = append(items, it)
 		}
 	}
 	return items
 }
 
-// sharingPod judges a pod of a shared pool by its own work, because its twin's signatures would
+// sharingPodHealth judges a pod of a shared pool by its own work, because its twin's signatures would
 // make it look healthy. A new leader has no record yet, so the replicated state comes first.
-func (j *judge) sharingPod(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
-	pool := j.view.PoolName(m.GetPool())
+func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
+	pool := e.view.PoolName(m.GetPool())
 	changed := httpserver.Time(m.GetSinceWallMs())
 	works := m.GetWork() == fsmpb.PoolPod_WORK_WORKING
-	for _, c := range j.coverage() {
+	for _, c := range e.coverage() {
 		works = works || (c.Pool == pool && c.Working[m.GetPod().GetUid()])
 	}
-	record := cmp.Or(j.resultsOf(j.view, pool, m), &shares.Results{})
-	isNew := j.isRecent(later(changed, j.lastPaused.of(fsm.TargetsOfPod(m.GetPod(), pool)...)))
+	record := cmp.Or(e.resultsOf(e.view, pool, m), &shares.Results{})
+	isNew := e.isRecent(laterOf(changed, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
 	case m.GetState() == fsmpb.PoolPod_STATE_SILENT:
 		return wire.Health{State: wire.HealthStateFailing, Since: changed, Reason: "Its proxy or its validator client does not answer."}
@@ -197,8 +197,8 @@ func podObjects(parts []podPart) (list []wire.ObjectHealth) {
 			continue
 		}
 		keys := chosen.Keys + part.Keys
-		signed := later(chosen.LastSigned, part.LastSigned)
-		if part.standsFor(&chosen) {
+		signed := laterOf(chosen.LastSigned, part.LastSigned)
+		if part.takesPrecedenceOver(&chosen) {
 			chosen = part
 		}
 		chosen.Keys = keys
@@ -208,7 +208,7 @@ func podObjects(parts []podPart) (list []wire.ObjectHealth) {
 	return list
 }
 
-func (p *podPart) standsFor(other *podPart) bool {
+func (p *podPart) takesPrecedenceOver(other *podPart) bool {
 	if p.serves != other.serves {
 		return p.serves
 	}

@@ -14,28 +14,28 @@ import (
 )
 
 // silentEpochs is the number of whole epochs without an attestation after which a key misses its
-// duties. [findSilence] waits as long.
+// duties. [findSilentKeys] waits as long.
 const silentEpochs = 2
 
-// outcome is what is known about the attestations of one key.
-type outcome int
+// keyOutcome is what is known about the attestations of one key.
+type keyOutcome int
 
 const (
-	attests outcome = iota
-	misses
-	isPaused
-	// neverSigned and unseen are the ways of not knowing.
-	neverSigned
-	unseen
-	starts
-	notActive
-	hasExited
-	outcomes
+	outcomeAttesting keyOutcome = iota
+	outcomeMissing
+	outcomePaused
+	// outcomeNeverSigned and outcomeUnseen are the ways of not knowing.
+	outcomeNeverSigned
+	outcomeUnseen
+	outcomeStarting
+	outcomeNotActive
+	outcomeExited
+	numOutcomes
 )
 
-// results counts keys by their outcome.
-type results struct {
-	count [outcomes]int
+// keyResults counts keys by their outcome.
+type keyResults struct {
+	count [numOutcomes]int
 	// remote counts the keys that need the remote signer now.
 	remote int
 	// firstMiss and lastMiss are when the first and the last of the missing keys stopped, if known.
@@ -45,14 +45,14 @@ type results struct {
 	pause *fsmpb.Pause
 }
 
-func (r results) keys() (n int) {
+func (r keyResults) keys() (n int) {
 	for _, count := range r.count {
 		n += count
 	}
 	return n
 }
 
-func (r results) plus(other results) results {
+func (r keyResults) plus(other keyResults) keyResults {
 	for o, n := range other.count {
 		r.count[o] += n
 	}
@@ -60,8 +60,8 @@ func (r results) plus(other results) results {
 	if r.firstMiss.IsZero() || (!other.firstMiss.IsZero() && other.firstMiss.Before(r.firstMiss)) {
 		r.firstMiss = other.firstMiss
 	}
-	r.lastMiss = later(r.lastMiss, other.lastMiss)
-	r.lastSigned = later(r.lastSigned, other.lastSigned)
+	r.lastMiss = laterOf(r.lastMiss, other.lastMiss)
+	r.lastSigned = laterOf(r.lastSigned, other.lastSigned)
 	if r.pause == nil || other.pause.GetWallMs() > r.pause.GetWallMs() {
 		r.pause = other.pause
 	}
@@ -69,24 +69,24 @@ func (r results) plus(other results) results {
 }
 
 // pausedBy returns the results while a pause, which may be nil, covers all keys.
-func (r results) pausedBy(p *fsmpb.Pause) results {
+func (r keyResults) pausedBy(p *fsmpb.Pause) keyResults {
 	if p == nil {
 		return r
 	}
-	all := results{lastSigned: r.lastSigned, pause: p}
-	all.count[isPaused] = r.keys()
+	all := keyResults{lastSigned: r.lastSigned, pause: p}
+	all.count[outcomePaused] = r.keys()
 	return all
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}
 	return a
 }
 
-// user describes who signs with some keys.
-type user struct {
+// keyUser describes who signs with some keys.
+type keyUser struct {
 	remote bool
 	// since is when it got the keys, or was last paused.
 	since time.Time
@@ -96,175 +96,175 @@ type user struct {
 	isOfKey bool
 }
 
-func (j *judge) groupOf(h beacon.Holder) beacon.Group {
-	if j.chain == nil {
+func (e *healthEvaluator) chainDutiesOf(h beacon.Holder) beacon.Group {
+	if e.chain == nil {
 		return beacon.Group{}
 	}
-	i := slices.IndexFunc(j.chain.Pods, func(g beacon.Group) bool { return g.Holder == h })
+	i := slices.IndexFunc(e.chain.Pods, func(g beacon.Group) bool { return g.Holder == h })
 	if i < 0 {
 		return beacon.Group{}
 	}
-	return j.chain.Pods[i]
+	return e.chain.Pods[i]
 }
 
 // readsChain reports whether missed duties on the chain would raise an item now.
-func (j *judge) readsChain() bool {
-	return j.chain != nil && j.at.Sub(j.chain.Ended) < outdatedAfter*j.epoch
+func (e *healthEvaluator) readsChain() bool {
+	return e.chain != nil && e.at.Sub(e.chain.Ended) < summaryMaxAgeEpochs*e.epoch
 }
 
 // lastAttested returns the start of the epoch of a key's last attestation. A watermark is none.
-func (j *judge) lastAttested(pubkey []byte) time.Time {
-	a := j.view.SigningHistory(pubkey).GetAttestation()
-	if len(a.GetSigningRoot()) == 0 || j.epoch == 0 {
+func (e *healthEvaluator) lastAttested(pubkey []byte) time.Time {
+	a := e.view.SigningHistory(pubkey).GetAttestation()
+	if len(a.GetSigningRoot()) == 0 || e.epoch == 0 {
 		return time.Time{}
 	}
-	return j.genesis.Add(time.Duration(a.GetTarget()) * j.epoch).UTC() //nolint:gosec // a past epoch
+	return e.genesis.Add(time.Duration(a.GetTarget()) * e.epoch).UTC() //nolint:gosec // a past epoch
 }
 
 // isRecent reports whether fewer than silentEpochs whole epochs have passed since the epoch of t.
-func (j *judge) isRecent(t time.Time) bool { return j.wasRecent(t, j.at) }
+func (e *healthEvaluator) isRecent(t time.Time) bool { return e.wasRecent(t, e.at) }
 
-func (j *judge) wasRecent(t, at time.Time) bool {
-	if t.IsZero() || j.epoch == 0 {
+func (e *healthEvaluator) wasRecent(t, at time.Time) bool {
+	if t.IsZero() || e.epoch == 0 {
 		return false
 	}
-	return at.Sub(j.genesis)/j.epoch-t.Sub(j.genesis)/j.epoch <= silentEpochs
+	return at.Sub(e.genesis)/e.epoch-t.Sub(e.genesis)/e.epoch <= silentEpochs
 }
 
-// resultOf looks at one key. It ignores pauses of more than that key.
-func (j *judge) resultOf(k *fsmpb.Key, u *user) (r results) {
+// resultOf checks one key. It ignores pauses of more than that key.
+func (e *healthEvaluator) resultOf(k *fsmpb.Key, u *keyUser) (r keyResults) {
 	if u.remote {
-		r.lastSigned = j.lastAttested(k.GetPubkey())
+		r.lastSigned = e.lastAttested(k.GetPubkey())
 	}
-	since := later(u.since, j.genesis)
-	if u.remote && len(j.lastPaused) > 0 {
-		since = later(since, j.lastPaused.of(fsm.KeyTarget(k.GetPubkey())))
+	since := laterOf(u.since, e.genesis)
+	if u.remote && len(e.lastPaused) > 0 {
+		since = laterOf(since, e.lastPaused.lastPauseOf(fsm.KeyTarget(k.GetPubkey())))
 	}
-	if u.remote && j.hasPauses {
-		r.pause = j.view.Pause(fsm.KeyTarget(k.GetPubkey()))
+	if u.remote && e.hasPauses {
+		r.pause = e.view.Pause(fsm.KeyTarget(k.GetPubkey()))
 	}
-	o := isPaused
+	o := outcomePaused
 	if r.pause == nil {
-		o = j.outcomeOf(k, u, r.lastSigned, j.isRecent(since))
+		o = e.outcomeOf(k, u, r.lastSigned, e.isRecent(since))
 	}
 	r.count[o] = 1
-	if u.remote && o != isPaused && o != notActive && o != hasExited {
+	if u.remote && o != outcomePaused && o != outcomeNotActive && o != outcomeExited {
 		r.remote = 1
 	}
-	if o == misses && !r.lastSigned.IsZero() && !j.isRecent(r.lastSigned) {
-		r.firstMiss = r.lastSigned.Add(j.epoch)
+	if o == outcomeMissing && !r.lastSigned.IsZero() && !e.isRecent(r.lastSigned) {
+		r.firstMiss = r.lastSigned.Add(e.epoch)
 		r.lastMiss = r.firstMiss
 	}
 	return r
 }
 
-func (j *judge) outcomeOf(k *fsmpb.Key, u *user, signed time.Time, isNew bool) outcome {
+func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, isNew bool) keyOutcome {
 	status := k.GetValidatorStatus()
 	g := u.onChain
 	switch {
 	case fsm.HasExited(k):
-		return hasExited
-	case j.at.Before(j.genesis):
-		return notActive
+		return outcomeExited
+	case e.at.Before(e.genesis):
+		return outcomeNotActive
 	case g.Failing > 0 && g.Attested == 0 && g.Why != beacon.WhyPaused && strings.HasPrefix(status, "active"):
-		return misses // The chain overrides a signature.
-	case j.isRecent(signed):
-		return attests
-	case strings.HasPrefix(status, "pending"), status == "" && signed.IsZero() && j.readsChain():
-		return notActive
+		return outcomeMissing // The chain overrides a signature.
+	case e.isRecent(signed):
+		return outcomeAttesting
+	case strings.HasPrefix(status, "pending"), status == "" && signed.IsZero() && e.readsChain():
+		return outcomeNotActive
 	case !u.remote:
-		return j.outcomeInKeystore(g, isNew)
-	case isNew, signed.IsZero() && j.readsChain():
-		return starts
-	case !signed.IsZero() && !j.heard.IsZero() && !j.wasRecent(signed, j.heard):
-		return misses // It had stopped while this node was still up to date.
-	case j.behind, j.epoch == 0:
-		return unseen
+		return e.outcomeInKeystore(g, isNew)
+	case isNew, signed.IsZero() && e.readsChain():
+		return outcomeStarting
+	case !signed.IsZero() && !e.lastLeaderContact.IsZero() && !e.wasRecent(signed, e.lastLeaderContact):
+		return outcomeMissing // It had stopped while this node was still up to date.
+	case e.stateLags, e.epoch == 0:
+		return outcomeUnseen
 	case signed.IsZero():
-		return neverSigned
+		return outcomeNeverSigned
 	}
-	return misses
+	return outcomeMissing
 }
 
 // outcomeInKeystore judges a key by its pod, because only the leader knows the results of single keys.
-func (j *judge) outcomeInKeystore(g beacon.Group, isNew bool) outcome {
+func (e *healthEvaluator) outcomeInKeystore(g beacon.Group, isNew bool) keyOutcome {
 	switch {
 	case g.Attested > 0 && g.Failing == 0:
-		return attests
-	case isNew && j.readsChain():
-		return starts
+		return outcomeAttesting
+	case isNew && e.readsChain():
+		return outcomeStarting
 	}
-	return unseen
+	return outcomeUnseen
 }
 
-// byResults returns the health that the results alone imply.
-func (j *judge) byResults(r results) wire.Health {
+// healthFromResults returns the health that the results alone imply.
+func (e *healthEvaluator) healthFromResults(r keyResults) wire.Health {
 	n := r.count
-	unknown := n[neverSigned] + n[unseen]
+	unknown := n[outcomeNeverSigned] + n[outcomeUnseen]
 	switch {
 	case r.keys() == 0:
 		return wire.Health{State: wire.HealthStateIdle, Reason: "It has no keys in use."}
-	case n[isPaused] > 0 && n[isPaused]+n[hasExited] == r.keys():
-		return j.paused(r.pause)
-	case n[misses] > 0 && n[attests]+n[unseen] == 0:
-		return wire.Health{State: wire.HealthStateFailing, Since: r.lastMiss, Reason: r.sentence(misses)}
-	case n[misses] > 0:
-		return wire.Health{State: wire.HealthStateDegraded, Since: r.firstMiss, Reason: r.sentence(misses)}
-	case n[isPaused] > 0:
-		return wire.Health{State: wire.HealthStateDegraded, Since: j.paused(r.pause).Since, Reason: r.sentence(isPaused)}
+	case n[outcomePaused] > 0 && n[outcomePaused]+n[outcomeExited] == r.keys():
+		return e.pausedHealth(r.pause)
+	case n[outcomeMissing] > 0 && n[outcomeAttesting]+n[outcomeUnseen] == 0:
+		return wire.Health{State: wire.HealthStateFailing, Since: r.lastMiss, Reason: r.sentence(outcomeMissing)}
+	case n[outcomeMissing] > 0:
+		return wire.Health{State: wire.HealthStateDegraded, Since: r.firstMiss, Reason: r.sentence(outcomeMissing)}
+	case n[outcomePaused] > 0:
+		return wire.Health{State: wire.HealthStateDegraded, Since: e.pausedHealth(r.pause).Since, Reason: r.sentence(outcomePaused)}
 	case unknown > 0:
-		return wire.Health{State: wire.HealthStateUnknown, Reason: j.whyUnknown(r)}
-	case n[attests] > 0:
-		return wire.Health{State: wire.HealthStateWorking, Reason: r.sentence(attests) + j.lostChain()}
-	case j.at.Before(j.genesis):
-		return wire.Health{State: wire.HealthStateWaiting, Reason: "The chain starts at " + timeText(j.genesis) + "."}
-	case n[starts] > 0:
-		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(starts)}
-	case n[notActive] > 0:
-		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(notActive)}
+		return wire.Health{State: wire.HealthStateUnknown, Reason: e.whyUnknown(r)}
+	case n[outcomeAttesting] > 0:
+		return wire.Health{State: wire.HealthStateWorking, Reason: r.sentence(outcomeAttesting) + e.missingChainText()}
+	case e.at.Before(e.genesis):
+		return wire.Health{State: wire.HealthStateWaiting, Reason: "The chain starts at " + timeText(e.genesis) + "."}
+	case n[outcomeStarting] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(outcomeStarting)}
+	case n[outcomeNotActive] > 0:
+		return wire.Health{State: wire.HealthStateWaiting, Reason: r.sentence(outcomeNotActive)}
 	}
-	return wire.Health{State: wire.HealthStateIdle, Reason: r.sentence(hasExited)}
+	return wire.Health{State: wire.HealthStateIdle, Reason: r.sentence(outcomeExited)}
 }
 
-// lostChain returns a sentence if the cluster should see duties on the chain, but does not.
-func (j *judge) lostChain() string {
-	if j.readsChain() || (j.chain == nil && len(j.service.cfg.Reports.chainEpochs()) == 0) {
+// missingChainText returns a sentence if the cluster should see duties on the chain, but does not.
+func (e *healthEvaluator) missingChainText() string {
+	if e.readsChain() || (e.chain == nil && len(e.service.cfg.Reports.chainEpochs()) == 0) {
 		return ""
 	}
 	return " Only signatures are known: the cluster does not see whether they reach the chain."
 }
 
-func (j *judge) whyUnknown(r results) string {
+func (e *healthEvaluator) whyUnknown(r keyResults) string {
 	switch {
-	case r.count[unseen] == 0:
-		return r.sentence(neverSigned) + " The cluster sees no duties on the chain, so it cannot tell whether any are missed."
-	case j.behind:
+	case r.count[outcomeUnseen] == 0:
+		return r.sentence(outcomeNeverSigned) + " The cluster sees no duties on the chain, so it cannot tell whether any are missed."
+	case e.stateLags:
 		return "This node has not caught up with the leader."
-	case j.readsChain():
-		return r.sentence(unseen) + " The cluster does not see what is signed with keystores."
+	case e.readsChain():
+		return r.sentence(outcomeUnseen) + " The cluster does not see what is signed with keystores."
 	}
-	return r.sentence(unseen) + " The cluster sees what is signed with keystores only through a beacon node."
+	return r.sentence(outcomeUnseen) + " The cluster sees what is signed with keystores only through a beacon node."
 }
 
-// predicates has the singular and the plural for each outcome.
-var predicates = [outcomes][2]string{
-	attests:     {"attests", "attest"},
-	misses:      {"misses duties", "miss duties"},
-	isPaused:    {"is paused", "are paused"},
-	neverSigned: {"has never attested", "have never attested"},
-	unseen:      {"has no known results", "have no known results"},
-	starts:      {"has yet to attest", "have yet to attest"},
-	notActive:   {"waits for activation", "wait for activation"},
-	hasExited:   {"has exited", "have exited"},
+// outcomePhrases has the singular and the plural for each outcome.
+var outcomePhrases = [numOutcomes][2]string{
+	outcomeAttesting:   {"attests", "attest"},
+	outcomeMissing:     {"misses duties", "miss duties"},
+	outcomePaused:      {"is paused", "are paused"},
+	outcomeNeverSigned: {"has never attested", "have never attested"},
+	outcomeUnseen:      {"has no known results", "have no known results"},
+	outcomeStarting:    {"has yet to attest", "have yet to attest"},
+	outcomeNotActive:   {"waits for activation", "wait for activation"},
+	outcomeExited:      {"has exited", "have exited"},
 }
 
-func (r results) sentence(o outcome) string {
+func (r keyResults) sentence(o keyOutcome) string {
 	n := r.count[o]
 	switch {
 	case r.keys() == 1:
-		return "Its validator " + predicates[o][0] + "."
+		return "Its validator " + outcomePhrases[o][0] + "."
 	case n == r.keys():
-		return fmt.Sprintf("All %d validators %s.", n, predicates[o][1])
+		return fmt.Sprintf("All %d validators %s.", n, outcomePhrases[o][1])
 	}
-	return fmt.Sprintf("%d of %s %s.", n, format.Plural(r.keys(), "validator"), predicates[o][min(n-1, 1)])
+	return fmt.Sprintf("%d of %s %s.", n, format.Plural(r.keys(), "validator"), outcomePhrases[o][min(n-1, 1)])
 }

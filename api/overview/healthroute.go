@@ -40,7 +40,7 @@ func (s *Service) listHealth(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	s.snapshot(0) // The answer must have the items that /v1/attention has now.
+	s.currentOverview(0) // The answer must have the items that /v1/attention has now.
 	objects := append([]wire.ObjectHealth{}, s.Health(c.Caller, f)...)
 	return httpserver.OK(wire.HealthList{Objects: objects}), nil
 }

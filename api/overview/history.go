@@ -13,14 +13,14 @@ import (
 
 const (
 	maxLeaders = 10
-	// eventShown is how long the overview warns about a past event. Such a warning must expire, because there is no command
+	// pastEventRetention is how long the overview warns about a past event. Such a warning must expire, because there is no command
 	// with which an operator could resolve it.
-	eventShown = 24 * time.Hour
+	pastEventRetention = 24 * time.Hour
 )
 
-// history collects past leaders and past events from the audit records, which are the only source for them. It reads each
+// auditHistory collects past leaders and past events from the audit records, which are the only source for them. It reads each
 // record once.
-type history struct {
+type auditHistory struct {
 	cluster string
 	restore uint64
 	next    uint64
@@ -28,9 +28,9 @@ type history struct {
 	events  []item
 }
 
-func (h *history) read(view *fsm.View, now time.Time) {
+func (h *auditHistory) read(view *fsm.View, now time.Time) {
 	if m := view.Meta(); m.GetClusterId() != h.cluster || m.GetRestore().GetNumber() != h.restore {
-		*h = history{cluster: m.GetClusterId(), restore: m.GetRestore().GetNumber()}
+		*h = auditHistory{cluster: m.GetClusterId(), restore: m.GetRestore().GetNumber()}
 	}
 	for a := range view.Audit(h.next) {
 		h.next = a.GetSeq() + 1
@@ -44,18 +44,18 @@ func (h *history) read(view *fsm.View, now time.Time) {
 		case auditaction.KeyRetire:
 			h.events = append(h.events, retirementItems(view, a)...)
 		case auditaction.StakeIgnored:
-			h.events = append(h.events, ignoredItem(a))
+			h.events = append(h.events, ignoredStakeChangeItem(a))
 		}
 	}
-	h.events = slices.DeleteFunc(h.events, func(it item) bool { return now.Sub(it.since) > eventShown })
+	h.events = slices.DeleteFunc(h.events, func(it item) bool { return now.Sub(it.since) > pastEventRetention })
 }
 
 // namedLeaders returns the past leaders with their names. Names are looked up here and not when the record is read, because
 // the first leader announces its name only after its election.
-func (h *history) namedLeaders(view *fsm.View) []wire.Leadership {
+func (h *auditHistory) namedLeaders(view *fsm.View) []wire.Leadership {
 	list := slices.Clone(h.leaders)
 	for i := range list {
-		list[i].Name = nameOf(view, list[i].Node)
+		list[i].Name = memberName(view, list[i].Node)
 	}
 	return list
 }

@@ -28,12 +28,12 @@ const (
 )
 
 func podItem(kind *attention.Kind, p *fsmpb.Pod, since time.Time) item {
-	return item{kind: kind, object: p.FullName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
+	return item{kind: kind, object: p.FullName(), since: since, visibleToLimited: seesPod(p.GetNamespace(), p.GetName())}
 }
 
-func (c *census) checkQuarantine(a *fsmpb.Allocation) {
+func (sc *stateScan) checkQuarantine(a *fsmpb.Allocation) {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetProof() != nil ||
-		!c.lasted(a.GetSinceWallMs(), quarantineGrace) {
+		!sc.hasLasted(a.GetSinceWallMs(), quarantineGrace) {
 		return
 	}
 	p := a.GetPod()
@@ -48,55 +48,55 @@ func (c *census) checkQuarantine(a *fsmpb.Allocation) {
 		it.command = "keysteward release --confirm-stopped " + shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(),
 			"--pod-uid", p.GetUid())
 	}
-	c.found = append(c.found, it)
+	sc.scanItems = append(sc.scanItems, it)
 }
 
-func (c *census) checkRequest(r *fsmpb.Request) {
-	if !c.lasted(r.GetSinceWallMs(), requestGrace) {
+func (sc *stateScan) checkRequest(r *fsmpb.Request) {
+	if !sc.hasLasted(r.GetSinceWallMs(), requestGrace) {
 		return
 	}
 	it := podItem(attention.PodWaiting, r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
 	it.title = it.object + " waits for keys"
 	it.text = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant())
 	it.action = "Check why deposits wait."
-	it.command = depositsList
+	it.command = depositsListCommand
 	if r.GetBlocked() {
 		it.text = "An earlier pod of this name may still sign with its keys."
 		it.action = "Check what ends their quarantine."
 		it.command = "keysteward assignments"
 	}
-	c.found = append(c.found, it)
+	sc.scanItems = append(sc.scanItems, it)
 }
 
-func (s *snapshot) unconfirmedItems() []item {
-	if s.unconfirmed == 0 {
+func (ov *fullOverview) unconfirmedItems() []item {
+	if ov.unconfirmedKeys == 0 {
 		return nil
 	}
 	it := item{
 		kind: attention.KeysUnconfirmed, title: "Keys wait for a confirmation",
-		text:    format.Plural(s.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
+		text:    format.Plural(ov.unconfirmedKeys, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
 	}
-	if s.atGenesis > 0 {
-		it.text += " They include " + format.Plural(s.atGenesis, "genesis validator") + ", in quarantine until you confirm."
+	if ov.genesisKeys > 0 {
+		it.text += " They include " + format.Plural(ov.genesisKeys, "genesis validator") + ", in quarantine until you confirm."
 		it.action += " Name your own keys as seed:FIRST-LAST, and retire those of other teams with keysteward keys retire --force."
 	}
-	if s.atGenesis > 0 && s.reports[s.cluster.Leader].WithoutExecution {
+	if ov.genesisKeys > 0 && ov.reports[ov.cluster.Leader].WithoutExecution {
 		it.text += " Validators that were deposited later cannot be found without an execution client."
 	}
 	return []item{it}
 }
 
 // conflictItems returns one item for each pod with a [Conflict], even if several members report that pod.
-func (s *snapshot) conflictItems() (items []item) {
+func (ov *fullOverview) conflictItems() (items []item) {
 	pods := make(map[string]Conflict)
-	for _, m := range s.cluster.Members {
+	for _, m := range ov.cluster.Members {
 		// Skip an unreachable member. Its last report is never replaced, so the conflicts in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
-		for _, c := range s.reports[m.ID].Conflicts {
+		for _, c := range ov.reports[m.ID].Conflicts {
 			if other, known := pods[c.Namespace+"/"+c.Pod+"/"+c.UID]; known {
 				times := []time.Time{c.First, c.Last, other.First, other.Last}
 				if other.Slashable {

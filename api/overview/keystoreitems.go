@@ -18,8 +18,8 @@ const justifyingEpochs = 2
 
 // keystoreSourceItems warns that pods with keystores could not attest after a restart, because a
 // beacon node has shown a higher justified epoch than the chain has now.
-func (s *snapshot) keystoreSourceItems(view *fsm.View, epoch time.Duration) []item {
-	chain := s.outlook.Finality
+func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration) []item {
+	chain := ov.outlook.Finality
 	highest := view.EverJustified()
 	// The outlook is read less often than the record, and from one beacon node, which may lag. So a
 	// higher record means something only if that node's chain has stopped justifying.
@@ -47,7 +47,7 @@ func (s *snapshot) keystoreSourceItems(view *fsm.View, epoch time.Duration) []it
 		})
 	}
 	return []item{{
-		kind: attention.SourceNotJustified, grace: 2 * epoch, concerns: concerns,
+		kind: attention.SourceNotJustified, grace: 2 * epoch, visibleToLimited: concerns,
 		title: "Pods with keystores cannot attest after a restart",
 		text: fmt.Sprintf("A beacon node has called epoch %d justified, but the chain has justified "+
 			"only epoch %d. A signer may have voted with the higher source, so the file of allocate "+

@@ -18,7 +18,7 @@ func hasLostDisk(member, answering string) bool {
 	return name != "" && answering != member && node.NameOf(answering) == name
 }
 
-// notBootstrapped begins the readiness check of a founder as long as no node that it reaches has data.
+// notBootstrapped begins the readiness check of a bootstrapping node as long as no node that it reaches has data.
 const notBootstrapped = "cluster not bootstrapped yet: "
 
 // explainEmptyNode rewrites the item about a missing leader on a node that has no data.
@@ -36,16 +36,16 @@ func explainEmptyNode(it *item, checks []node.Check) {
 	it.action += " If a majority of the nodes lost their disks, " + quorumRunbook
 }
 
-// blameDisks rewrites the item about a missing leader if starting nodes or repairing the network cannot help.
-func (s *snapshot) blameDisks(it *item) {
+// explainByLostDisks rewrites the item about a missing leader if starting nodes or repairing the network cannot help.
+func (ov *fullOverview) explainByLostDisks(it *item) {
 	voters := 0
 	var lost []string
-	for _, m := range s.cluster.Members {
+	for _, m := range ov.cluster.Members {
 		if !m.Voter {
 			continue
 		}
 		voters++
-		if s.reports[m.ID].lostDisk {
+		if ov.reports[m.ID].lostDisk {
 			lost = append(lost, m.Name)
 		}
 	}
@@ -53,7 +53,7 @@ func (s *snapshot) blameDisks(it *item) {
 		return
 	}
 	it.text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. %s.",
-		len(lost), voters, strings.Join(lost, ", "), s.outageText())
+		len(lost), voters, strings.Join(lost, ", "), ov.outageText())
 	it.action = "Bring the disks back. If they are permanently lost, " + quorumRunbook
 	it.command = "keysteward cluster recover --help"
 }
@@ -62,6 +62,6 @@ func lostDiskItem(m wire.MemberFigures) item {
 	return item{
 		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " has lost its disk", since: m.Heard, grace: electionGrace,
 		text:   "It runs with an empty data folder, and cannot vote until a leader has added it again.",
-		action: `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`, command: clusterStatus,
+		action: `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`, command: clusterStatusCommand,
 	}
 }

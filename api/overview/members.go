@@ -24,9 +24,9 @@ const (
 	processorCheck = "processor"
 )
 
-func nameOf(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }
+func memberName(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }
 
-func clusterFigures(view *fsm.View, status node.Status, reports map[string]received) wire.ClusterFigures {
+func clusterFigures(view *fsm.View, status node.Status, reports map[string]receivedReport) wire.ClusterFigures {
 	f := wire.ClusterFigures{
 		Leader: status.LeaderID, Term: httpserver.Int(status.Term), Members: []wire.MemberFigures{}, Backups: reports[status.LeaderID].Backups,
 	}
@@ -49,12 +49,12 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 			p.DiskHangs = r.DiskHangs
 			p.Sealed = r.Failing[unsealedCheck] != ""
 		}
-		state := stateOf(*p, status.LeaderID)
+		state := memberState(*p, status.LeaderID)
 		if state == wire.MemberStateInSync && r.Failing[node.CommitsCheck] != "" {
 			state = wire.MemberStateLagging
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
-			ID: p.ID, Name: nameOf(view, p.ID), Voter: p.Voter, State: state, Lag: p.Lag, Heard: r.at, Version: r.Version,
+			ID: p.ID, Name: memberName(view, p.ID), Voter: p.Voter, State: state, Lag: p.Lag, Heard: r.at, Version: r.Version,
 			DiskFreeBytes: httpserver.Int(r.DiskFree), DiskTotalBytes: httpserver.Int(r.DiskTotal), SnapshotAt: r.Snapshot,
 			CertificateExpires: r.CertificateExpires,
 		})
@@ -64,7 +64,7 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 	return f
 }
 
-func stateOf(p node.Peer, leader string) wire.MemberState {
+func memberState(p node.Peer, leader string) wire.MemberState {
 	switch {
 	case p.ID == leader:
 		return wire.MemberStateLeader

@@ -25,7 +25,7 @@ func (collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	counts := make(map[*attention.Kind]float64)
-	last := c.service.snapshot(0)
+	last := c.service.currentOverview(0)
 	last.eachItem(&access.Caller{}, func(it *item) { counts[it.kind]++ })
 	for _, k := range attention.All() {
 		gauge.To(ch)(descAttention, counts[k], k.Code(), string(k.Severity()))

@@ -12,7 +12,7 @@ import (
 // A note says what an operator should know, but may have chosen or cannot change. Unlike an item, it raises no alert.
 
 // poolNotes is about the pools that the caller sees.
-func (s *snapshot) poolNotes(pools []wire.Pool) (notes []string) {
+func (ov *fullOverview) poolNotes(pools []wire.Pool) (notes []string) {
 	note := func(applies func(wire.Pool) bool, subject, advice string) {
 		var names []string
 		for _, pool := range pools {
@@ -21,12 +21,12 @@ func (s *snapshot) poolNotes(pools []wire.Pool) (notes []string) {
 			}
 		}
 		if len(names) > 0 {
-			notes = append(notes, subject+": "+someOf(names)+". "+advice)
+			notes = append(notes, subject+": "+firstNames(names)+". "+advice)
 		}
 	}
 	note(hasZeroCap, "Pools with builders whose maxExecutionPaymentGwei is 0",
 		"Their promised payments do not count, so a relay that promises its whole bid never wins.")
-	if s.gloas.At.After(s.at) {
+	if ov.gloas.At.After(ov.at) {
 		note(hasEmptyBuilders, "Pools with an empty list of builders", "Prysm does not register their keys with MEV-Boost, even before Gloas.")
 	}
 	note(hasWarnings, "Pools with settings that can be mistakes", "Run keysteward pools get NAME to see them.")
@@ -50,23 +50,23 @@ func hasEmptyBuilders(p wire.Pool) bool { return p.Spec.Builders != nil && len(*
 func hasWarnings(p wire.Pool) bool { return len(p.Warnings) > 0 }
 
 // gloasNotes says what is unchecked, so that the absence of an item is not taken for readiness.
-func (s *snapshot) gloasNotes(view *fsm.View, c *access.Caller) (notes []string) {
-	if !s.isGloasNear() {
+func (ov *fullOverview) gloasNotes(view *fsm.View, c *access.Caller) (notes []string) {
+	if !ov.isGloasNear() {
 		return nil
 	}
 	var pods []string
-	for _, n := range s.clientNotes() {
+	for _, n := range ov.clientNotes() {
 		if n.ScheduleUnread && c.Sees(n.Namespace, n.Pod) {
 			pods = append(pods, n.Namespace+"/"+n.Pod)
 		}
 	}
 	if len(pods) > 0 {
-		notes = append(notes, "Pods whose validator client's schedule cannot be read, and is unchecked: "+someOf(pods)+
-			". Make sure that the client's release notes name Gloas on "+s.gloas.At.Format(forkTimeLayout)+".")
+		notes = append(notes, "Pods whose validator client's schedule cannot be read, and is unchecked: "+firstNames(pods)+
+			". Make sure that the client's release notes name Gloas on "+ov.gloas.At.Format(forkTimeLayout)+".")
 	}
-	saidByItem := slices.ContainsFunc(s.items, func(it item) bool { return it.kind == attention.ForkUnprepared })
-	if !saidByItem && !c.Limited() {
-		notes = append(notes, "Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+s.uncheckedForGloas(view))
+	coveredByItem := slices.ContainsFunc(ov.items, func(it item) bool { return it.kind == attention.ForkUnprepared })
+	if !coveredByItem && !c.Limited() {
+		notes = append(notes, "Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+ov.uncheckedForGloas(view))
 	}
 	return notes
 }

@@ -11,9 +11,9 @@ import (
 // AttentionOf lists the items about the given objects that the caller sees. Unlike [Service.Attention], it omits none of them
 // because many other objects have the same problem. Its result can be up to a second old.
 func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention {
-	own := &snapshot{census: &census{}}
-	last := s.snapshot(time.Second)
-	for _, items := range [][]item{last.items, last.found} {
+	own := &fullOverview{stateScan: &stateScan{}}
+	last := s.currentOverview(time.Second)
+	for _, items := range [][]item{last.items, last.scanItems} {
 		for i := range items {
 			if slices.Contains(objects, items[i].object) {
 				it := items[i]

@@ -23,8 +23,8 @@ func (o *lastOutage) isRecent(now time.Time, epoch time.Duration) bool {
 	return now.Before(o.to.Add(recoveryEpochs * epoch))
 }
 
-// note records a sighting of the item about an outage, which may be nil.
-func (o *lastOutage) note(it *item, now time.Time) {
+// record records a sighting of the item about an outage, which may be nil.
+func (o *lastOutage) record(it *item, now time.Time) {
 	if it == nil {
 		return
 	}
@@ -34,7 +34,7 @@ func (o *lastOutage) note(it *item, now time.Time) {
 	o.to = now
 }
 
-func findOutage(f *facts) explainer {
+func findOutage(f *causeFacts) explainer {
 	own := f.outageItem()
 	if own == nil {
 		return nil
@@ -45,7 +45,7 @@ func findOutage(f *facts) explainer {
 	})
 }
 
-func findEndedOutage(f *facts) explainer {
+func findEndedOutage(f *causeFacts) explainer {
 	if f.outageItem() != nil || !f.lastOutage.isRecent(f.at, f.epoch) {
 		return nil
 	}
@@ -58,7 +58,7 @@ func findEndedOutage(f *facts) explainer {
 
 // exceptKeystores limits a cause that stops the remote signer. A pod with keystores signs without
 // the cluster, unless it must renew a lease.
-func (f *facts) exceptKeystores(e explanation) explainer {
+func (f *causeFacts) exceptKeystores(e explanation) explainer {
 	return func(it *item) explanation {
 		inKeystores := f.inKeystores[it.object]
 		if namespace, pod, isPod := strings.Cut(it.object, "/"); isPod {

@@ -16,7 +16,7 @@ func outlookAt(o beacon.Outlook, now time.Time, epoch time.Duration) beacon.Outl
 		o.Fork = o.Scheduled[0]
 		o.Scheduled = o.Scheduled[1:]
 	}
-	if now.Sub(o.Finality.At) > outdatedAfter*epoch {
+	if now.Sub(o.Finality.At) > summaryMaxAgeEpochs*epoch {
 		o.Finality = beacon.Finality{}
 	}
 	return o
@@ -26,19 +26,19 @@ func forkOf(f beacon.Fork) wire.Fork {
 	return wire.Fork{Name: f.Name, Epoch: httpserver.Int(f.Epoch), At: f.At, Known: f.IsKnown()}
 }
 
-func (s *snapshot) chainFigures() wire.ChainFigures {
-	o := s.outlook
+func (ov *fullOverview) chainFigures() wire.ChainFigures {
+	o := ov.outlook
 	figures := wire.ChainFigures{
 		Fork: forkOf(o.Fork), FinalizedEpoch: httpserver.Int(o.Finality.Finalized), NotFinalizing: o.Finality.IsStalled(),
 	}
-	if s.at.Before(s.genesis) {
-		figures.StartsAt = s.genesis.UTC()
+	if ov.at.Before(ov.genesis) {
+		figures.StartsAt = ov.genesis.UTC()
 	}
-	if s.isGloasNear() && s.gloas.At.After(s.at) {
-		figures.ScheduledForks = []wire.Fork{forkOf(s.gloas)}
+	if ov.isGloasNear() && ov.gloas.At.After(ov.at) {
+		figures.ScheduledForks = []wire.Fork{forkOf(ov.gloas)}
 	}
 	for _, f := range o.Scheduled {
-		if f.Name != s.gloas.Name {
+		if f.Name != ov.gloas.Name {
 			figures.ScheduledForks = append(figures.ScheduledForks, forkOf(f))
 		}
 	}
@@ -46,11 +46,11 @@ func (s *snapshot) chainFigures() wire.ChainFigures {
 	return figures
 }
 
-func (s *snapshot) queueFigures(c *access.Caller) (q wire.QueueFigures) {
-	for name, pool := range s.outlook.Queue.Pools {
+func (ov *fullOverview) queueFigures(c *access.Caller) (q wire.QueueFigures) {
+	for name, pool := range ov.outlook.Queue.Pools {
 		if c.HasPool(name) {
 			q.Keys += pool.Keys
-			q.Length = s.outlook.Queue.Length
+			q.Length = ov.outlook.Queue.Length
 			q.LastExpected = slices.MaxFunc([]time.Time{q.LastExpected, pool.Last}, time.Time.Compare)
 		}
 	}

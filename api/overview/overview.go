@@ -1,7 +1,7 @@
 // Package overview computes the cluster's main figures and the attention list, which is the list of problems that need a
 // person to act. The web page, keysteward status and the alerts all use it.
 //
-// The package works without a leader. Its sources are this node's state (census.go, history.go) and what the members report
+// The package works without a leader. Its sources are this node's state (statescan.go, history.go) and what the members report
 // about themselves (reports.go). The files named *items.go contain the rules that produce attention items.
 package overview
 
@@ -61,28 +61,28 @@ type Service struct {
 	shares *shares.Shares
 
 	mu         sync.Mutex
-	last       *snapshot
-	history    history
-	silence    silence
+	last       *fullOverview
+	history    auditHistory
+	silentScan silentKeyScan
 	outage     lastOutage
 	recipients beacon.RecipientChanges
-	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
+	// firstSeen records when this node first noticed each problem on the attention list. That time is shown as the start of the
 	// problem if the replicated state does not say when it began.
-	seen map[itemKey]time.Time
+	firstSeen map[itemKey]time.Time
 
-	counted countedResults
-	changes stateChanges
+	resultsCache  resultsCache
+	healthChanges stateChanges
 }
 
-// snapshot is the overview at one time, before it is filtered for a caller. All callers share it, so it is never modified
+// fullOverview is the overview at one time, before it is filtered for a caller. All callers share it, so it is never modified
 // once it is complete.
-type snapshot struct {
-	*census
+type fullOverview struct {
+	*stateScan
 	at      time.Time
 	nodeID  string
 	unused  wire.Unused
 	cluster wire.ClusterFigures
-	reports map[string]received
+	reports map[string]receivedReport
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
 	outlook beacon.Outlook
 	gloas   beacon.Fork
@@ -92,31 +92,31 @@ type snapshot struct {
 	standstill *beacon.Standstill
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time
-	// silent has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
+	// silentKeys has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
-	silent     map[string]bool
-	tokens     []access.ExpiringToken
-	items      []item // items lists further attention items, in addition to those from the scan of the state (census.found).
-	byObject   itemIndex
-	lastPaused recentPauses
-	// reuse is how long counted results stay valid. It is not positive in a small cluster.
-	reuse time.Duration
+	silentKeys    map[string]bool
+	tokens        []access.ExpiringToken
+	items         []item // items lists further attention items, in addition to those from the scan of the state (scanItems).
+	itemsByObject itemIndex
+	lastPaused    recentPauses
+	// resultsReuse is how long counted results stay valid. It is not positive in a small cluster.
+	resultsReuse time.Duration
 }
 
 // New creates the service and registers the metrics of the attention list. Call it before cfg.Reports runs or serves requests.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
-	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
+	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &fullOverview{stateScan: &stateScan{}}}
 	// Recompute the overview whenever the members' reports have been collected. Otherwise a problem would be noticed, and get
 	// its start time, only when a caller asks for the overview.
 	if cfg.Reports != nil {
-		cfg.Reports.collected = func() {
+		cfg.Reports.onCollected = func() {
 			for _, r := range cfg.Reports.all() {
 				cfg.Gate.LearnUses(r.Uses)
 				if cfg.LearnBackup != nil {
 					cfg.LearnBackup(r.Backups.Last)
 				}
 			}
-			s.watchHealth(s.snapshot(0))
+			s.watchHealth(s.currentOverview(0))
 		}
 		cfg.Reports.uses = func() access.Uses { return cfg.Gate.Uses(s.node.View(), time.Now()) }
 		if cfg.SignIn != nil {
@@ -140,7 +140,7 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 }
 
-func (s *Service) snapshot(maxAge time.Duration) *snapshot {
+func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -149,14 +149,14 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	}
 	view := s.node.View()
 	status := s.node.Status()
-	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
+	next := &fullOverview{stateScan: s.last.stateScan, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
 	next.unused = s.Unused(view)
 	next.lastPaused = s.last.lastPaused.updated(view, now, s.cfg.Epoch)
-	watched := s.watchChain(next, view)
-	known := &facts{snapshot: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
-	if next.outdated(view, now) {
-		next.census = takeCensus(view, s.shares, next.outlook.Finality, now)
-		next.found = known.withoutImpossible(next.found)
+	chainItems := s.addChainSummary(next, view)
+	known := &causeFacts{fullOverview: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
+	if next.isOutdated(view, now) {
+		next.stateScan = scanState(view, s.shares, next.outlook.Finality, now)
+		next.scanItems = known.dropImpossibleItems(next.scanItems)
 	}
 	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
@@ -170,7 +170,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.depositItems(view, s.cfg.Network), next.conflictItems(),
 		next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
-		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
+		chainItems, next.dutyItems(view), next.signedInQuarantineItems(view), pauseItems(view),
 		overdueExitItems(view, now, s.cfg.Epoch), next.blsDepositItems(view, s.cfg),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.reviewItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
@@ -181,33 +181,35 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.standstillItems(view, s.cfg.Epoch), next.sourceWait.items(), next.resetItems(),
 		next.keystoreSourceItems(view, s.cfg.Epoch),
 	)
-	next.items = s.due(now, known.withoutImpossible(items))
-	s.outage.note(next.outageItem(), now)
+	next.items = s.itemsPastGrace(now, known.dropImpossibleItems(items))
+	s.outage.record(next.outageItem(), now)
 	known.applyCauses()
-	next.byObject = next.indexItems(view)
-	next.reuse = next.resultsLife()
+	next.itemsByObject = next.indexItems(view)
+	next.resultsReuse = next.resultsLifetime()
 	s.last = next
 	return next
 }
 
 // Attention lists what needs the caller's attention.
-func (s *Service) Attention(c access.Caller) wire.Attention { return s.snapshot(0).attention(&c) }
+func (s *Service) Attention(c access.Caller) wire.Attention {
+	return s.currentOverview(0).attention(&c)
+}
 
 // Summary returns the leader's ID and the number of attention items that the caller sees. It is meant to be called often,
 // and its result can be up to a second old.
 func (s *Service) Summary(c access.Caller) (leader string, items int) {
-	last := s.snapshot(time.Second)
+	last := s.currentOverview(time.Second)
 	last.eachItem(&c, func(*item) { items++ })
 	return last.cluster.Leader, items
 }
 
 // Overview returns the figures that the caller can see. The slices in the result are shared, and must not be modified.
 func (s *Service) Overview(c access.Caller) wire.Overview {
-	last := s.snapshot(0)
+	last := s.currentOverview(0)
 	view := s.node.View()
 	o := wire.Overview{
 		At: last.at.UTC(), Node: last.nodeID, AgeMs: httpserver.AgeMs(s.node), Network: s.cfg.Network, Seeded: view.Secret(fsm.SecretSeed) != nil,
-		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster, Unused: last.unused, Outage: last.outage(),
+		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster, Unused: last.unused, Outage: last.outageHeadline(),
 	}
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
 	if s.cfg.Pools != nil && (view.PoolByID(1) != nil || len(c.Pools) > 0) {
@@ -228,9 +230,9 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o
 	}
-	o.Money = s.money(view.DepositStatus().GetFunds())
-	o.Duties = last.duties()
+	o.Money = s.moneyFigures(view.DepositStatus().GetFunds())
+	o.Duties = last.dutyCounts()
 	o.Confirmations = last.confirmations()
-	o.Cluster.Commits = last.commits()
+	o.Cluster.Commits = last.commitTimes()
 	return o
 }

@@ -40,7 +40,7 @@ func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 
 func exitLimitItem(pool string, limit uint32) item {
 	return item{
-		kind: attention.ExitLimit, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
+		kind: attention.ExitLimit, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
 		text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
 			format.Plural(int(limit), "validator")),
 		action:  "If you did not expect them, revoke the token that the audit log names. Otherwise wait, or raise --max-exits-per-day.",
@@ -50,7 +50,7 @@ func exitLimitItem(pool string, limit uint32) item {
 
 func keystoresAllowedItem(pool *fsmpb.Pool) item {
 	it := item{
-		kind: attention.KeystoresAllowed, object: pool.GetName(), concerns: hasPool(pool.GetName()),
+		kind: attention.KeystoresAllowed, object: pool.GetName(), visibleToLimited: hasPool(pool.GetName()),
 		since: httpserver.Time(pool.GetKeystoresAllowedWallMs()), title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
 		text:    pool.GetKeystoresAllowedBy() + " changed spec.keystores from false, so secrets can leave the cluster.",
 		action:  "If that was not intended, apply the pool with keystores: false, and check the audit log. This item ends after a day.",
@@ -86,14 +86,14 @@ func broadGrantItem(g access.BroadGrant) item {
 }
 
 // refusedExitItems returns one item for each validator whose exit was refused, even if several members refused it.
-func (s *snapshot) refusedExitItems() (items []item) {
+func (ov *fullOverview) refusedExitItems() (items []item) {
 	latest := make(map[[2]string]RefusedExit)
-	for _, m := range s.cluster.Members {
+	for _, m := range ov.cluster.Members {
 		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
-		for _, r := range s.reports[m.ID].RefusedExits {
+		for _, r := range ov.reports[m.ID].RefusedExits {
 			if key := [2]string{r.Pool, r.Key}; r.Last.After(latest[key].Last) {
 				latest[key] = r
 			}
@@ -110,7 +110,7 @@ func (s *snapshot) refusedExitItems() (items []item) {
 			it.command = "keysteward keys exit " + r.Key
 		}
 		if r.Pool != "" {
-			it.concerns = hasPool(r.Pool)
+			it.visibleToLimited = hasPool(r.Pool)
 		}
 		items = append(items, it)
 	}

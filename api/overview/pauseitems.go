@@ -57,7 +57,7 @@ func widePauseItem(p *fsmpb.Pause) item {
 		namespace, pod, _ := strings.Cut(t.GetName(), "/")
 		it.action = "The validators miss their duties until you resume, unless other pods of a shared pool serve them."
 		it.command = "keysteward resume " + shell.Join("--pod", t.GetName())
-		it.concerns = func(c *access.Caller) bool {
+		it.visibleToLimited = func(c *access.Caller) bool {
 			if t.GetPool() != "" {
 				return c.SeesInPool(namespace, pod, t.GetPool())
 			}
@@ -65,10 +65,10 @@ func widePauseItem(p *fsmpb.Pause) item {
 		}
 	case fsmpb.PauseTarget_SCOPE_POOL:
 		it.command = "keysteward resume " + shell.Join("--pool", t.GetName())
-		it.concerns = hasPool(t.GetName())
+		it.visibleToLimited = hasPool(t.GetName())
 	default:
 		it.command = "keysteward resume --all"
-		it.concerns = everybody
+		it.visibleToLimited = allCallers
 	}
 	if p.GetCause() == fsmpb.Pause_CAUSE_SLASHING {
 		it.text = withReason("The pool paused itself", p.GetReason())
@@ -81,12 +81,12 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	it := pauseItem(p)
 	it.title = "Signing is paused for a key"
 	it.command = "keysteward resume " + p.GetTarget().GetName()
-	it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
+	it.visibleToLimited = func(c *access.Caller) bool { return c.SeesKey(k) }
 	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		it.kind = attention.KeyRunsElsewhere
 		it.title = "A key runs elsewhere"
 		it.text = "Key " + p.GetTarget().GetName() + " " + p.GetReason() + ". It is paused."
-		it.action = stopOther + "Then resume. If it still runs, the key is slashed."
+		it.action = adviceStopOtherClient + "Then resume. If it still runs, the key is slashed."
 		it.command += " --confirm-stopped"
 	}
 	switch p.GetBlock() {
@@ -117,6 +117,6 @@ func manyPausesItem(pool string, pauses []*fsmpb.Pause) item {
 		it.title += " of pool " + pool
 	}
 	it.command = "keysteward pause --list"
-	it.concerns = hasPool(pool)
+	it.visibleToLimited = hasPool(pool)
 	return it
 }

@@ -14,32 +14,32 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-const keepTwins = " Do not stop the pool's other pods until then."
+const adviceKeepOtherPods = " Do not stop the pool's other pods until then."
 
 // resultsOf returns the leader's record of a pod. It returns nil if there is none, or if the pod is paused, which has its own item.
-func (s *snapshot) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod) *shares.Results {
-	i := slices.IndexFunc(s.coverage(), func(c shares.Coverage) bool { return c.Pool == pool })
+func (ov *fullOverview) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod) *shares.Results {
+	i := slices.IndexFunc(ov.coverage(), func(c shares.Coverage) bool { return c.Pool == pool })
 	if i < 0 || m == nil || view.FirstPause(fsm.TargetsOfPod(m.GetPod(), pool)) != nil {
 		return nil
 	}
-	return s.coverage()[i].ResultsOf(m.GetPod())
+	return ov.coverage()[i].ResultsOf(m.GetPod())
 }
 
 // podItems returns an item for each fault of a pod.
-func (s *snapshot) podItems(view *fsm.View) (items []item) {
+func (ov *fullOverview) podItems(view *fsm.View) (items []item) {
 	namesVoter := make(map[string]bool)
-	for _, c := range s.coverage() {
+	for _, c := range ov.coverage() {
 		for m := range view.PoolPods(view.Pool(c.Pool).GetId()) {
-			items = append(items, s.faultItems(c.Pool, m, s.resultsOf(view, c.Pool, m))...)
+			items = append(items, ov.faultItems(c.Pool, m, ov.resultsOf(view, c.Pool, m))...)
 		}
 		for _, r := range c.Results {
 			namesVoter[c.Pool] = namesVoter[c.Pool] || r.WrongVotes.IsFault()
 		}
 	}
-	if s.chain == nil {
+	if ov.chain == nil {
 		return items
 	}
-	for _, g := range s.chain.Pods {
+	for _, g := range ov.chain.Pods {
 		holds := view.Allocation(g.Namespace, g.Pod).GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 		podUnknown := g.Pod == "" && !namesVoter[g.Pool]
 		if g.WrongVotes.IsFault() && (holds || podUnknown) {
@@ -49,7 +49,7 @@ func (s *snapshot) podItems(view *fsm.View) (items []item) {
 	return items
 }
 
-func (s *snapshot) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Results) (items []item) {
+func (ov *fullOverview) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Results) (items []item) {
 	if r == nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (s *snapshot) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Results) 
 	add := func(kind *attention.Kind, predicate, text, action string) {
 		it := holderItem(kind, holder, time.Time{}, predicate)
 		it.text = text
-		it.action = action + keepTwins
+		it.action = action + adviceKeepOtherPods
 		it.command = "keysteward pools get " + shell.Join(pool)
 		items = append(items, it)
 	}
@@ -83,7 +83,7 @@ func (s *snapshot) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Results) 
 	if r.WrongVotes.IsFault() {
 		items = append(items, wrongVotesItem(beacon.Group{Holder: holder, WrongVotes: r.WrongVotes}))
 	}
-	if r.Lost.Count > 0 && s.at.Sub(r.Lost.Last) <= blockMemory {
+	if r.Lost.Count > 0 && ov.at.Sub(r.Lost.Last) <= blockRetention {
 		items = append(items, lostBlockItem(m.GetPod(), r))
 	}
 	return items
@@ -117,10 +117,10 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
 }
 
 // isInLostBlockItem reports whether the item of a pod includes a missed block of the last hour.
-func (s *snapshot) isInLostBlockItem(view *fsm.View, missed beacon.Proposal) bool {
-	return slices.ContainsFunc(s.signaturesOf(missed.Slot), func(b shares.SignedBlock) bool {
+func (ov *fullOverview) isInLostBlockItem(view *fsm.View, missed beacon.Proposal) bool {
+	return slices.ContainsFunc(ov.signaturesOf(missed.Slot), func(b shares.SignedBlock) bool {
 		m := view.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID})
-		r := s.resultsOf(view, view.PoolName(m.GetPool()), m)
+		r := ov.resultsOf(view, view.PoolName(m.GetPool()), m)
 		return r != nil && !missed.At.Before(r.Lost.First) && missed.Slot <= r.Lost.LastSlot
 	})
 }

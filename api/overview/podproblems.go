@@ -13,7 +13,7 @@ import (
 // Deprecated: use [Service.Health], which has the items of each pod.
 func (s *Service) PodProblems(c access.Caller) map[string][]string {
 	codes := make(map[string][]string)
-	s.snapshot(time.Second).eachItem(&c, func(it *item) {
+	s.currentOverview(time.Second).eachItem(&c, func(it *item) {
 		if it.kind.Area() == wire.AreaKeys {
 			codes[it.object] = append(codes[it.object], it.kind.Code())
 		}

@@ -25,7 +25,7 @@ func hasPool(name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.HasPool(name) }
 }
 
-func (s *snapshot) coverage() []shares.Coverage { return s.reports[s.cluster.Leader].Coverage }
+func (ov *fullOverview) coverage() []shares.Coverage { return ov.reports[ov.cluster.Leader].Coverage }
 
 // isStarting reports whether a pool has no broken pod, but one that has yet to attest for the first time.
 func isStarting(view *fsm.View, pool string) (starting bool) {
@@ -54,10 +54,10 @@ func brokenPodsOf(view *fsm.View, pool string) (names []string) {
 	return names
 }
 
-func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
-	for _, c := range s.coverage() {
+func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
+	for _, c := range ov.coverage() {
 		it := item{
-			kind: attention.KeysUnserved, object: c.Pool, concerns: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
+			kind: attention.KeysUnserved, object: c.Pool, visibleToLimited: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
 			action: "Check the clients and beacon nodes of the pods that do not work. If all work, add pods or raise the limit of keys in --pods.",
 		}
 		switch {
@@ -74,28 +74,28 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 			continue
 		}
 		if names := brokenPodsOf(view, c.Pool); len(names) > 0 {
-			it.text += " Failed or silent: " + someOf(names) + "."
+			it.text += " Failed or silent: " + firstNames(names) + "."
 		}
 		if isStarting(view, c.Pool) {
 			// With its own title, this wait does not count toward the shorter grace that follows it.
 			it.title += " yet"
 			it.grace += beacon.SettlingEpochs * epoch
 		}
-		s.blameTokens(&it, view, c.Pool)
+		ov.explainByExpiredTokens(&it, view, c.Pool)
 		items = append(items, it)
 	}
-	items = append(items, s.podItems(view)...)
-	if s.unplaced > 0 {
+	items = append(items, ov.podItems(view)...)
+	if ov.keysWithoutPool > 0 {
 		items = append(items, item{
 			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
-			text:   "The chain has deposits for " + format.Plural(s.unplaced, "key") + " of this seed. No named pool gets new deposits meanwhile.",
+			text:   "The chain has deposits for " + format.Plural(ov.keysWithoutPool, "key") + " of this seed. No named pool gets new deposits meanwhile.",
 			action: "Name their pool with keysteward keys move, or register their deposit data with keysteward keys generate --earlier.",
 		})
 	}
-	for _, k := range s.returned {
+	for _, k := range ov.paidAfterRetirement {
 		key := httpserver.Hex(k.GetPubkey())
 		items = append(items, item{
-			kind: attention.RetiredKeyDeposited, object: key, title: "A retired key got a deposit", concerns: hasPool(view.PoolOf(k)),
+			kind: attention.RetiredKeyDeposited, object: key, title: "A retired key got a deposit", visibleToLimited: hasPool(view.PoolOf(k)),
 			text:    "Key " + key + " is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
 			action:  "Bring it back with keysteward keys confirm-stopped, or end the validator with keysteward keys exit.",
 			command: "keysteward keys show " + key,

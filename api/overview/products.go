@@ -16,7 +16,7 @@ func (s *Service) Unused(view *fsm.View) wire.Unused {
 
 // cloudsAreOff rules out the items about clouds, whose state nothing updates and no command can
 // change. Items about validators always stay.
-func cloudsAreOff(f *facts) bool { return f.unused.Clouds }
+func cloudsAreOff(f *causeFacts) bool { return f.unused.Clouds }
 
 func hasValidatorData(view *fsm.View) bool {
 	hasNetwork := view.Meta().GetNetwork() != nil || hasAny(view.Accounts())

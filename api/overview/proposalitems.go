@@ -19,44 +19,44 @@ import (
 )
 
 // A pool's proposals fail repeatedly after failuresInRow failures without a success, or failuresInHour within an hour. A streak
-// is reported for streakMemory, because a small pool can wait weeks for the success that ends it.
+// is reported for streakRetention, because a small pool can wait weeks for the success that ends it.
 const (
-	failuresInRow  = 2
-	failuresInHour = 3
-	streakMemory   = 24 * time.Hour
+	failuresInRow   = 2
+	failuresInHour  = 3
+	streakRetention = 24 * time.Hour
 )
 
-// failure says what a proposal lacks.
-type failure uint8
+// proposalFailure says what a proposal lacks.
+type proposalFailure uint8
 
 const (
-	noBlock failure = iota
+	noBlock proposalFailure = iota
 	noPayload
 )
 
 const (
-	checkForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely " +
+	adviceCheckForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely " +
 		"(docs/validators/forks.md)."
-	checkLogs       = "Read the logs of the validator client and its beacon node for that slot."
-	checkPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
+	adviceCheckLogs       = "Read the logs of the validator client and its beacon node for that slot."
+	adviceCheckPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
 )
 
-// needNoItem has the reasons for which a failed proposal is only counted. A start needs no action. Each of the others has an item
+// reasonsWithoutItem has the reasons for which a failed proposal is only counted. A start needs no action. Each of the others has an item
 // of its own while it lasts, and needs no action afterwards.
-var needNoItem = []wire.MissReason{wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore}
+var reasonsWithoutItem = []wire.MissReason{wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore}
 
 // proposalTexts has the explanation and the advice for each other reason of a failed proposal.
 var proposalTexts = map[wire.MissReason]struct{ why, action string }{
-	wire.MissReasonNotAsked:  {"No validator client asked for its signature", checkForkSupport},
-	wire.MissReasonNotSigned: {"The remote signer did not sign it; whether it was asked is unknown", checkForkSupport},
+	wire.MissReasonNotAsked:  {"No validator client asked for its signature", adviceCheckForkSupport},
+	wire.MissReasonNotSigned: {"The remote signer did not sign it; whether it was asked is unknown", adviceCheckForkSupport},
 	wire.MissReasonRefused: {
 		"The remote signer refused to sign it", "Look up that reason in docs/operate/monitoring.md, and remove its cause.",
 	},
-	wire.MissReasonLate:    {"It was signed, but published too late or not at all", checkPublishing},
+	wire.MissReasonLate:    {"It was signed, but published too late or not at all", adviceCheckPublishing},
 	wire.MissReasonOutage:  {"The cluster had no leader", "Find the cause in the nodes' logs."},
 	wire.MissReasonChain:   {"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer."},
 	wire.MissReasonBuilder: {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
-	wire.MissReasonUnknown: {"The reason is unknown", checkLogs},
+	wire.MissReasonUnknown: {"The reason is unknown", adviceCheckLogs},
 }
 
 func proposalOf(p beacon.Proposal) wire.Proposal {
@@ -66,24 +66,24 @@ func proposalOf(p beacon.Proposal) wire.Proposal {
 	}
 }
 
-// explain finds the reason of a failed proposal. The leader's reason rests on the replicated state, and the members add what they
+// explainProposal finds the reason of a failed proposal. The leader's reason is based on the replicated state, and the members add what they
 // were asked for.
-func (s *snapshot) explain(view *fsm.View, p beacon.Proposal, lacks failure) wire.Proposal {
+func (ov *fullOverview) explainProposal(view *fsm.View, p beacon.Proposal, lacks proposalFailure) wire.Proposal {
 	explained := proposalOf(p)
 	explained.Why = cmp.Or(wire.MissReason(p.Why), wire.MissReasonUnknown)
 	if p.Why != "" && p.Why != beacon.WhyNotSigned {
 		return explained
 	}
-	requests := s.requestsFor(p, lacks)
+	requests := ov.requestsFor(p, lacks)
 	signed := slices.ContainsFunc(requests, func(r signer.ProposalRequest) bool { return r.Refusal == "" })
 	neededSigner := p.Why == beacon.WhyNotSigned || (lacks == noPayload && hasSignedBlock(view, p))
 	switch {
-	case signed, lacks == noBlock && len(s.signaturesOf(p.Slot)) > 0:
+	case signed, lacks == noBlock && len(ov.signaturesOf(p.Slot)) > 0:
 		explained.Why = wire.MissReasonLate
 	case len(requests) > 0:
 		explained.Why = wire.MissReasonRefused
 		explained.Refusal = requests[0].Refusal
-	case neededSigner && s.knowsRequestsAt(p.At):
+	case neededSigner && ov.knowsRequestsAt(p.At):
 		explained.Why = wire.MissReasonNotAsked
 	}
 	return explained
@@ -95,9 +95,9 @@ func hasSignedBlock(view *fsm.View, p beacon.Proposal) bool {
 	return last.GetSlot() >= p.Slot && len(last.GetSigningRoot()) > 0
 }
 
-func (s *snapshot) requestsFor(p beacon.Proposal, lacks failure) (requests []signer.ProposalRequest) {
-	for _, m := range s.cluster.Members {
-		for _, r := range s.reports[m.ID].Proposals.Requests {
+func (ov *fullOverview) requestsFor(p beacon.Proposal, lacks proposalFailure) (requests []signer.ProposalRequest) {
+	for _, m := range ov.cluster.Members {
+		for _, r := range ov.reports[m.ID].Proposals.Requests {
 			if r.Slot == p.Slot && r.Key == p.Pubkey && r.Payload == (lacks == noPayload) {
 				requests = append(requests, r)
 			}
@@ -108,9 +108,9 @@ func (s *snapshot) requestsFor(p beacon.Proposal, lacks failure) (requests []sig
 
 // knowsRequestsAt reports whether a request of that time would be in the members' logs. It would not after a restart, or if it
 // was refused before it was read.
-func (s *snapshot) knowsRequestsAt(at time.Time) bool {
-	for _, m := range s.cluster.Members {
-		r := s.reports[m.ID]
+func (ov *fullOverview) knowsRequestsAt(at time.Time) bool {
+	for _, m := range ov.cluster.Members {
+		r := ov.reports[m.ID]
 		complete := !r.Proposals.Since.IsZero() && r.Proposals.Since.Before(at)
 		refusedUnread := slices.ContainsFunc(r.Refusals, func(refused wire.SigningRefusals) bool {
 			reason := signerreason.Code(refused.Reason)
@@ -127,28 +127,28 @@ func (s *snapshot) knowsRequestsAt(at time.Time) bool {
 // lossCause is what the failed proposals of one item have in common.
 type lossCause struct {
 	pool, namespace string
-	lacks           failure
+	lacks           proposalFailure
 	why             wire.MissReason
 	refusal         string
 }
 
 // proposalItems returns an item for each cause of recently failed proposals, and for each pool whose proposals fail repeatedly.
-func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
-	chain := cmp.Or(s.chain, &beacon.Summary{})
+func (ov *fullOverview) proposalItems(view *fsm.View) (items []item) {
+	chain := cmp.Or(ov.chain, &beacon.Summary{})
 	inHour := make(map[string]int)
 	var losses []lossCause
 	failed := make(map[lossCause][]beacon.Proposal)
-	add := func(list []beacon.Proposal, lacks failure) {
+	add := func(list []beacon.Proposal, lacks proposalFailure) {
 		for _, p := range slices.Backward(list) {
-			if s.at.Sub(p.At) > blockMemory {
+			if ov.at.Sub(p.At) > blockRetention {
 				continue
 			}
 			if p.IsFaultOfPod() && !hasRecoveredFrom(chain, p) {
 				inHour[p.Pool]++
 			}
-			explained := s.explain(view, p, lacks)
-			inBlockLost := lacks == noBlock && s.isInLostBlockItem(view, p)
-			if inBlockLost || slices.Contains(needNoItem, explained.Why) {
+			explained := ov.explainProposal(view, p, lacks)
+			inBlockLost := lacks == noBlock && ov.isInLostBlockItem(view, p)
+			if inBlockLost || slices.Contains(reasonsWithoutItem, explained.Why) {
 				continue
 			}
 			c := lossCause{p.Pool, p.Namespace, lacks, explained.Why, explained.Refusal}
@@ -159,11 +159,11 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 		}
 	}
 	add(chain.Missed, noBlock)
-	add(s.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
+	add(ov.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
 	for _, c := range losses {
-		items = append(items, s.proposalItem(c, failed[c]))
+		items = append(items, ov.proposalItem(c, failed[c]))
 	}
-	return append(items, s.failingPoolItems(inHour, chain.Streaks)...)
+	return append(items, ov.failingPoolItems(inHour, chain.Streaks)...)
 }
 
 // hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the next failure it counts again, or a pool
@@ -173,7 +173,7 @@ func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
 	return !failing && p.At.Before(chain.Ended)
 }
 
-func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]beacon.Streak) (items []item) {
+func (ov *fullOverview) failingPoolItems(inHour map[string]int, streaks map[string]beacon.Streak) (items []item) {
 	failing := make(map[string]string)
 	for pool, n := range inHour {
 		if n >= failuresInHour {
@@ -181,15 +181,15 @@ func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]be
 		}
 	}
 	for pool, streak := range streaks {
-		if streak.Count >= failuresInRow && s.at.Sub(streak.Last) < streakMemory {
+		if streak.Count >= failuresInRow && ov.at.Sub(streak.Last) < streakRetention {
 			failing[pool] = fmt.Sprintf("Its last %d proposals", streak.Count)
 		}
 	}
 	for pool, which := range failing {
 		items = append(items, item{
-			kind: attention.ProposalsFailing, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
+			kind: attention.ProposalsFailing, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
 			text:   which + " earned no fees: the chain lacks the block or its payload.",
-			action: "Find the reason of each in the list of duties. " + checkForkSupport, command: "keysteward status --output wide",
+			action: "Find the reason of each in the list of duties. " + adviceCheckForkSupport, command: "keysteward status --output wide",
 		})
 	}
 	return items
@@ -197,10 +197,10 @@ func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]be
 
 // withRefusedPayloads adds the payloads that were refused for their fee recipient. Such a loss is certain before the chain is
 // read, because the signed block commits to that payload.
-func (s *snapshot) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) []beacon.Proposal {
+func (ov *fullOverview) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) []beacon.Proposal {
 	lost = slices.Clone(lost)
-	for _, m := range s.cluster.Members {
-		for _, r := range s.reports[m.ID].Proposals.Requests {
+	for _, m := range ov.cluster.Members {
+		for _, r := range ov.reports[m.ID].Proposals.Requests {
 			listed := slices.ContainsFunc(lost, func(p beacon.Proposal) bool { return p.Slot == r.Slot })
 			if listed || !r.Payload || r.Refusal != string(signer.WrongRecipient) {
 				continue
@@ -216,7 +216,7 @@ func (s *snapshot) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) [
 func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicate string) item {
 	it := item{
 		kind: kind, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
-		concerns: func(c *access.Caller) bool { return seesHolder(c, h) },
+		visibleToLimited: func(c *access.Caller) bool { return seesHolder(c, h) },
 	}
 	if h.Pod != "" {
 		it.object = h.Namespace + "/" + h.Pod
@@ -226,7 +226,7 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 }
 
 // proposalItem sums up the failed proposals of one cause, which come newest first. It names their pod if they have only one.
-func (s *snapshot) proposalItem(c lossCause, failed []beacon.Proposal) item {
+func (ov *fullOverview) proposalItem(c lossCause, failed []beacon.Proposal) item {
 	last := failed[0]
 	holder := last.Holder
 	if slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return p.Holder != last.Holder }) {
@@ -244,12 +244,12 @@ func (s *snapshot) proposalItem(c lossCause, failed []beacon.Proposal) item {
 		it = holderItem(attention.PayloadLost, holder, since, "lost "+which("payload"))
 		it.text = "The block earned no fees without its payload. "
 	}
-	it.concerns = func(caller *access.Caller) bool {
+	it.visibleToLimited = func(caller *access.Caller) bool {
 		return !slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return !seesHolder(caller, p.Holder) })
 	}
 	texts := cmp.Or(proposalTexts[c.why], proposalTexts[wire.MissReasonUnknown])
 	it.text += withReason(texts.why, c.refusal)
-	if signed := s.signaturesOf(last.Slot); len(signed) > 0 {
+	if signed := ov.signaturesOf(last.Slot); len(signed) > 0 {
 		it.text += fmt.Sprintf(" The block of slot %d was signed for %s/%s.", last.Slot, signed[0].Namespace, signed[0].Pod)
 	}
 	it.action = texts.action

@@ -118,23 +118,23 @@ type Conflict struct {
 // Reports keeps the last report of each member. Every node asks all other members, so that it can tell which are unreachable
 // even if there is no leader. A nil Reports contains no reports.
 type Reports struct {
-	started time.Time
-	facts   func() Report
-	uses    func() access.Uses
-	members http.RoundTripper
-	last    atomic.Pointer[map[string]received]
-	chain   atomic.Pointer[chainEpochs]
-	oneWay  oneWayLinks
-	// collected is called each time that all members have been asked for their reports.
-	collected func()
+	started     time.Time
+	localReport func() Report
+	uses        func() access.Uses
+	members     http.RoundTripper
+	last        atomic.Pointer[map[string]receivedReport]
+	chain       atomic.Pointer[chainEpochs]
+	oneWay      oneWayLinks
+	// onCollected is called each time that all members have been asked for their reports.
+	onCollected func()
 	// watchSignIn keeps signIn up to date. Both can be nil.
 	signIn      *signinhealth.Record
 	watchSignIn func(context.Context)
 }
 
-// received is a member's last report with the time of its arrival. The report is empty if the member's version is too old to
+// receivedReport is a member's last report with the time of its arrival. The report is empty if the member's version is too old to
 // send reports.
-type received struct {
+type receivedReport struct {
 	Report
 	at          time.Time
 	unreachable bool
@@ -145,12 +145,12 @@ type received struct {
 // NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
 func NewReports(own func() Report, members http.RoundTripper) *Reports {
 	return &Reports{
-		started: time.Now().UTC(), facts: own, uses: func() access.Uses { return access.Uses{} }, members: members, collected: func() {},
+		started: time.Now().UTC(), localReport: own, uses: func() access.Uses { return access.Uses{} }, members: members, onCollected: func() {},
 	}
 }
 
-func (r *Reports) own() Report {
-	report := r.facts()
+func (r *Reports) ownReport() Report {
+	report := r.localReport()
 	report.Uses = r.uses()
 	if r.signIn != nil {
 		report.SignIn = r.signIn.Report()
@@ -166,9 +166,9 @@ func (r *Reports) own() Report {
 
 // ServeHTTP sends this node's report to another member.
 func (r *Reports) ServeHTTP(w http.ResponseWriter, request *http.Request) {
-	r.oneWay.noteRequest(request.Header.Get(askerHeader))
+	r.oneWay.recordRequest(request.Header.Get(requesterHeader))
 	w.Header().Set("Content-Type", httpserver.JSONType)
-	_ = json.NewEncoder(w).Encode(r.own()) //nolint:errchkjson // the member disconnected
+	_ = json.NewEncoder(w).Encode(r.ownReport()) //nolint:errchkjson // the member disconnected
 }
 
 // Run collects reports until the context ends.
@@ -180,7 +180,7 @@ func (r *Reports) Run(ctx context.Context, status func() node.Status) {
 	}
 	for {
 		r.collect(ctx, status())
-		r.collected()
+		r.onCollected()
 		if sleep.For(ctx, reportInterval) != nil {
 			return
 		}
@@ -191,14 +191,14 @@ func (r *Reports) Run(ctx context.Context, status func() node.Status) {
 func (r *Reports) collect(ctx context.Context, status node.Status) {
 	ctx, cancel := context.WithTimeout(ctx, reportInterval)
 	defer cancel()
-	answers := make([]received, len(status.Peers))
+	answers := make([]receivedReport, len(status.Peers))
 	var asked sync.WaitGroup
 	for i, p := range status.Peers {
 		asked.Go(func() {
 			if p.ID == status.NodeID {
-				answers[i] = received{Report: r.own(), at: time.Now().UTC()}
-			} else if report, answered := r.ask(ctx, status.NodeID, p); answered {
-				answers[i] = received{Report: report, at: time.Now().UTC()}
+				answers[i] = receivedReport{Report: r.ownReport(), at: time.Now().UTC()}
+			} else if report, answered := r.fetchReport(ctx, status.NodeID, p); answered {
+				answers[i] = receivedReport{Report: report, at: time.Now().UTC()}
 			} else {
 				answers[i] = r.all()[p.ID]
 				answers[i].unreachable = true
@@ -207,21 +207,21 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 		})
 	}
 	asked.Wait()
-	all := make(map[string]received, len(answers))
+	all := make(map[string]receivedReport, len(answers))
 	for i, p := range status.Peers {
 		all[p.ID] = answers[i]
 	}
-	r.oneWay.noteAnswers(status.Peers, all)
+	r.oneWay.recordAnswers(status.Peers, all)
 	r.rememberChain(all)
 	r.last.Store(&all)
 }
 
-func (r *Reports) ask(ctx context.Context, ownID string, p node.Peer) (report Report, answered bool) {
+func (r *Reports) fetchReport(ctx context.Context, ownID string, p node.Peer) (report Report, answered bool) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.Raft+ReportPath, nil)
 	if err != nil {
 		return report, false
 	}
-	request.Header.Set(askerHeader, ownID)
+	request.Header.Set(requesterHeader, ownID)
 	answer, err := r.members.RoundTrip(request)
 	if err != nil {
 		return report, false
@@ -235,7 +235,7 @@ func (r *Reports) ask(ctx context.Context, ownID string, p node.Peer) (report Re
 	return report, answered
 }
 
-func (r *Reports) all() map[string]received {
+func (r *Reports) all() map[string]receivedReport {
 	if r == nil || r.last.Load() == nil {
 		return nil
 	}

@@ -21,13 +21,13 @@ type reviewOutage struct {
 	firstExpiry time.Time
 }
 
-func (r received) reviewsFail() bool {
+func (r receivedReport) reviewsFail() bool {
 	return r.TokenReviews != nil && r.TokenReviews.Lasted >= reviewGrace
 }
 
-func (s *snapshot) reviewOutage() (o reviewOutage) {
-	for _, m := range s.cluster.Members {
-		r := s.reports[m.ID]
+func (ov *fullOverview) reviewOutage() (o reviewOutage) {
+	for _, m := range ov.cluster.Members {
+		r := ov.reports[m.ID]
 		if r.unreachable {
 			continue
 		}
@@ -65,12 +65,12 @@ func (o reviewOutage) consequence(now time.Time) string {
 }
 
 // reviewItems names no pod, because all callers see the item.
-func (s *snapshot) reviewItems() []item {
-	o := s.reviewOutage()
+func (ov *fullOverview) reviewItems() []item {
+	o := ov.reviewOutage()
 	if o.lasted < reviewGrace {
 		return nil
 	}
-	text := o.consequence(s.at) + " New pods get no keys from " + strings.Join(o.failures, ", ") + "."
+	text := o.consequence(ov.at) + " New pods get no keys from " + strings.Join(o.failures, ", ") + "."
 	if len(o.withoutKeys) > 0 {
 		text += " Tokens that were not reviewed earlier already get no signatures from " + strings.Join(o.withoutKeys, ", ") +
 			", for lack of the public keys of Kubernetes."
@@ -79,7 +79,7 @@ func (s *snapshot) reviewItems() []item {
 		text += " The other members report no failure."
 	}
 	return []item{{
-		kind: attention.TokenReviewsFail, title: "Kubernetes does not review the tokens of pods", concerns: everybody, age: o.lasted, text: text,
+		kind: attention.TokenReviewsFail, title: "Kubernetes does not review the tokens of pods", visibleToLimited: allCallers, age: o.lasted, text: text,
 		action: "Repair the Kubernetes API server, or the members' connection, credential and permission to create tokenreviews. " +
 			"Until then, restart no member and no pod.",
 	}}
@@ -87,7 +87,7 @@ func (s *snapshot) reviewItems() []item {
 
 // findFailingReviews finds an outage of Kubernetes that locks pods out. Its item stands for none,
 // because pods with other credentials or newer tokens still sign.
-func findFailingReviews(f *facts) explainer {
+func findFailingReviews(f *causeFacts) explainer {
 	o := f.reviewOutage()
 	locksOut := o.hasExpired(f.at) || len(o.withoutKeys) == o.reachable
 	if o.lasted < reviewGrace || !locksOut {

@@ -13,7 +13,7 @@ import (
 const clientSettingsGrace = time.Minute
 
 // settingItems names the pods whose validator client lacks settings of their pool.
-func (s *snapshot) settingItems() (items []item) {
+func (ov *fullOverview) settingItems() (items []item) {
 	named := make(map[itemKey]bool)
 	addOnce := func(it item) {
 		if key := (itemKey{kind: it.kind, object: it.object}); !named[key] {
@@ -22,9 +22,9 @@ func (s *snapshot) settingItems() (items []item) {
 			items = append(items, it)
 		}
 	}
-	for _, n := range s.clientNotes() {
+	for _, n := range ov.clientNotes() {
 		if n.BuildersError != "" {
-			addOnce(s.buildersItem(n))
+			addOnce(ov.buildersItem(n))
 		}
 		if n.SettingsError != "" {
 			addOnce(refusedSettingItem(n))
@@ -33,9 +33,9 @@ func (s *snapshot) settingItems() (items []item) {
 	return items
 }
 
-func (s *snapshot) buildersItem(n signer.ClientNote) item {
+func (ov *fullOverview) buildersItem(n signer.ClientNote) item {
 	it := podItem(attention.BuildersNotSet, &fsmpb.Pod{Namespace: n.Namespace, Name: n.Pod}, time.Time{})
-	if n.LacksBuilderConfig && s.isGloasNear() {
+	if n.LacksBuilderConfig && ov.isGloasNear() {
 		it.summedUpFor = func(c *access.Caller) bool { return !c.Limited() }
 	}
 	it.title = it.object + " lacks the builders of pool " + n.Pool

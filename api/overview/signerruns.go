@@ -23,7 +23,7 @@ type SignerRun struct {
 }
 
 // mergeRuns returns the latest state of each run of the last day, oldest first.
-func mergeRuns(reports map[string]received, now time.Time) []SignerRun {
+func mergeRuns(reports map[string]receivedReport, now time.Time) []SignerRun {
 	type id struct {
 		member  string
 		started int64
@@ -43,11 +43,11 @@ func mergeRuns(reports map[string]received, now time.Time) []SignerRun {
 	return runs[max(0, len(runs)-maxRuns):]
 }
 
-func (s *snapshot) duties() (d wire.Duties) {
-	d.SilentKeys = len(s.silent)
-	first := s.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
-	runs := mergeRuns(s.reports, s.at)
-	for _, r := range s.reports {
+func (ov *fullOverview) dutyCounts() (d wire.Duties) {
+	d.SilentKeys = len(ov.silentKeys)
+	first := ov.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
+	runs := mergeRuns(ov.reports, ov.at)
+	for _, r := range ov.reports {
 		for i := len(d.Hours); r.Signer && i < hoursOfDay; i++ {
 			d.Hours = append(d.Hours, wire.DutyHour{Start: first.Add(time.Duration(i) * time.Hour)})
 		}
@@ -58,7 +58,7 @@ func (s *snapshot) duties() (d wire.Duties) {
 	if len(d.Hours) == 0 {
 		return d
 	}
-	since := s.at
+	since := ov.at
 	for _, run := range runs {
 		if run.Started.Before(since) {
 			since = run.Started

@@ -18,14 +18,14 @@ func TestCountsOfTheSignerSurviveARollingRestart(t *testing.T) {
 		members[id].started = time.Unix(signed, 0)
 	}
 	exchange := func() int64 {
-		all := make(map[string]received)
+		all := make(map[string]receivedReport)
 		for id, m := range members {
-			all[id] = received{Report: m.own()}
+			all[id] = receivedReport{Report: m.ownReport()}
 		}
 		for _, m := range members {
 			m.last.Store(&all)
 		}
-		return (&snapshot{at: time.Now(), reports: all}).duties().Signed
+		return (&fullOverview{at: time.Now(), reports: all}).dutyCounts().Signed
 	}
 	start("a", 1)
 	start("b", 10)

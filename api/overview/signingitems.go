@@ -20,15 +20,15 @@ import (
 )
 
 // refusals merges the refused signing requests that the members have reported. The most frequent come first.
-func (s *snapshot) refusals() []wire.SigningRefusals {
+func (ov *fullOverview) refusals() []wire.SigningRefusals {
 	sums := make(map[[4]string]wire.SigningRefusals)
-	for _, m := range s.cluster.Members {
+	for _, m := range ov.cluster.Members {
 		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
-		for _, r := range s.reports[m.ID].Refusals {
-			r.Corrected = r.Corrected || s.correctedElsewhere(r, m.ID)
+		for _, r := range ov.reports[m.ID].Refusals {
+			r.Corrected = r.Corrected || ov.correctedElsewhere(r, m.ID)
 			key := [...]string{r.Namespace, r.Pod, r.PodUID, r.Reason}
 			if other, known := sums[key]; known {
 				if other.Last.After(r.Last) {
@@ -49,15 +49,15 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 
 // correctedElsewhere reports whether a pod whose fee recipient one member has refused has since named the right one to another.
 // That member does not know the refused keys. But a client repeats a refused request, and it would refuse that too.
-func (s *snapshot) correctedElsewhere(r wire.SigningRefusals, refusedBy string) bool {
+func (ov *fullOverview) correctedElsewhere(r wire.SigningRefusals, refusedBy string) bool {
 	if r.Reason != string(signer.WrongRecipient) {
 		return false
 	}
 	isLater := func(n signer.ClientNote) bool {
 		return n.Namespace == r.Namespace && n.Pod == r.Pod && n.UID == r.PodUID && n.NamedRecipient.After(r.Last)
 	}
-	return slices.ContainsFunc(s.cluster.Members, func(m wire.MemberFigures) bool {
-		return m.ID != refusedBy && slices.ContainsFunc(s.reports[m.ID].Clients, isLater)
+	return slices.ContainsFunc(ov.cluster.Members, func(m wire.MemberFigures) bool {
+		return m.ID != refusedBy && slices.ContainsFunc(ov.reports[m.ID].Clients, isLater)
 	})
 }
 
@@ -89,39 +89,39 @@ var refusalRules = map[signerreason.Code]refusalRule{
 	signerreason.TooManyChanges:   {grace: conflictGrace, overLimit: true},
 }
 
-// isOver reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
+// refusalsEnded reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
 // ended, or if the cause is a restore, which has its own item.
-func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
+func (ov *fullOverview) refusalsEnded(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	duringRestore := view.RestoreOpen() || r.Last.UnixMilli() < view.Meta().GetRestore().GetConfirmedWallMs()
-	quiet := s.at.Sub(r.Last)
+	sinceLastRefusal := ov.at.Sub(r.Last)
 	// Two epochs without a refusal mean that the problem is fixed. Every validator attests within that time, so a client that
 	// still had the problem would have been refused again.
-	cured := epoch > 0 && quiet > max(2*epoch, conflictGrace)
+	isFixed := epoch > 0 && sinceLastRefusal > max(2*epoch, conflictGrace)
 	switch signerreason.Code(r.Reason) {
 	case signerreason.FeeRecipient: // A quiet period proves nothing, because clients rarely repeat their registrations.
 		return r.Corrected
 	case signerreason.NoShare: // A short quiet period is enough, because a signer-proxy sends its report every second.
-		return duringRestore || quiet > conflictGrace
+		return duringRestore || sinceLastRefusal > conflictGrace
 	case signerreason.NotInShare, signerreason.UnknownKey, signerreason.Unauthenticated:
-		return duringRestore || cured
+		return duringRestore || isFixed
 	default:
-		return cured
+		return isFixed
 	}
 }
 
 // followsRecipientChange reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
 // client can still have had the old one.
-func (s *snapshot) followsRecipientChange(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
+func (ov *fullOverview) followsRecipientChange(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
-	changed := s.recipientChanged[pool]
+	changed := ov.recipientChanged[pool]
 	return !r.First.Before(changed) && r.Last.Sub(changed) < beacon.SettlingEpochs*epoch
 }
 
-func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
-	for _, r := range s.refusals() {
+func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
+	for _, r := range ov.refusals() {
 		reason := signerreason.Code(r.Reason)
 		rule, raisesItem := refusalRules[reason]
-		if !raisesItem || r.Last.Sub(r.First) < rule.grace || s.isOver(view, r, epoch) || s.wentToAnotherMember(r) {
+		if !raisesItem || r.Last.Sub(r.First) < rule.grace || ov.refusalsEnded(view, r, epoch) || ov.wentToAnotherMember(r) {
 			continue
 		}
 		it := podItem(attention.SigningFailed, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
@@ -141,7 +141,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if reason == signerreason.FeeRecipient && view.PoolPod(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}) != nil {
 			it.grace = epoch // A client that has just started can register before its proxy has set the address.
 		}
-		if reason == signerreason.FeeRecipient && s.followsRecipientChange(view, r, epoch) {
+		if reason == signerreason.FeeRecipient && ov.followsRecipientChange(view, r, epoch) {
 			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
 		} else if reason == signerreason.FeeRecipient {
 			it.kind = attention.FeeRecipient
@@ -156,7 +156,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 			it.kind = attention.AttestationRefused
 			it.title = it.object + " asks for attestations that the beacon nodes do not confirm"
 			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake." +
-				s.adviceOnSyncing()
+				ov.adviceOnSyncing()
 		}
 		items = append(items, it)
 	}
@@ -164,7 +164,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 }
 
 // findUnanswered finds the pods whose requests the cluster could not decide.
-func findUnanswered(f *facts) explainer {
+func findUnanswered(f *causeFacts) explainer {
 	pods := make(map[string]explanation)
 	for _, r := range f.refusals() {
 		pod := r.Namespace + "/" + r.Pod
@@ -172,7 +172,7 @@ func findUnanswered(f *facts) explainer {
 		if unanswered && f.at.Sub(r.Last) < 2*f.epoch {
 			pods[pod] = explanation{
 				sentence: "The cluster could not answer its requests. Check the members first: their disks, and the network between them.",
-				command:  clusterStatus, began: r.First,
+				command:  clusterStatusCommand, began: r.First,
 			}
 		}
 	}

@@ -71,21 +71,21 @@ var signInCauses = []signInCause{
 }
 
 // signInItems returns one item, for the first cause that a sign-in meets.
-func (s *snapshot) signInItems(own signInService) []item {
+func (ov *fullOverview) signInItems(own signInService) []item {
 	if own == nil {
 		return nil
 	}
 	failures := map[string]map[signinhealth.Cause]signinhealth.Failure{}
-	for id, r := range s.reports {
+	for id, r := range ov.reports {
 		if !r.unreachable {
 			failures[id] = r.SignIn.Failures
 		}
 	}
-	failures[s.nodeID] = own.Health().Report().Failures
+	failures[ov.nodeID] = own.Health().Report().Failures
 	for _, words := range signInCauses {
 		var names []string
 		var found []signinhealth.Failure
-		for _, m := range s.cluster.Members {
+		for _, m := range ov.cluster.Members {
 			if f, fails := failures[m.ID][words.cause]; fails {
 				names = append(names, m.Name)
 				found = append(found, f)

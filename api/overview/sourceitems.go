@@ -33,8 +33,8 @@ type waitCount struct {
 	first, last uint64
 }
 
-// with adds a key. Its history is nil if it does not wait.
-func (n waitCount) with(pool string, h *fsmpb.SigningHistory) waitCount {
+// withKey adds a key. Its history is nil if it does not wait.
+func (n waitCount) withKey(pool string, h *fsmpb.SigningHistory) waitCount {
 	n.all++
 	if h == nil {
 		return n
@@ -51,11 +51,11 @@ func (n waitCount) with(pool string, h *fsmpb.SigningHistory) waitCount {
 
 // mayHaveDuties has the states of the keys about which an item of their pool can be.
 var mayHaveDuties = []fsmpb.KeyState{
-	fsmpb.KeyState_KEY_STATE_FREE, held, fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
+	fsmpb.KeyState_KEY_STATE_FREE, keyStateHeld, fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
 }
 
-// countWaitingKeys visits all keys if one waits, so its result is reused with the census.
-func (c *census) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beacon.Finality) {
+// countWaitingKeys visits all keys if one waits, so its result is reused with the state scan.
+func (sc *stateScan) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beacon.Finality) {
 	if chain.At.IsZero() {
 		return
 	}
@@ -70,23 +70,23 @@ func (c *census) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beac
 		}
 	}
 	for k := range view.Keys(nil) {
-		c.rows++
+		sc.rows++
 		if slices.Contains(mayHaveDuties, k.GetState()) {
 			pool := view.PoolOf(k)
-			w.counts[pool] = w.counts[pool].with(pool, waiting[string(k.GetPubkey())])
+			w.counts[pool] = w.counts[pool].withKey(pool, waiting[string(k.GetPubkey())])
 		}
 	}
 	for h := range all.Holdings(view) {
 		pod := h.Pod.FullName()
 		pool := view.PoolName(h.Pool)
 		for _, pubkey := range h.Keys {
-			w.counts[pod] = w.counts[pod].with(pool, waiting[string(pubkey)])
+			w.counts[pod] = w.counts[pod].withKey(pool, waiting[string(pubkey)])
 		}
 		if w.counts[pod].waiting > 0 {
 			w.pods[pool] = append(w.pods[pool], h.Pod)
 		}
 	}
-	c.sourceWait = w
+	sc.sourceWait = w
 }
 
 // items returns one item for each pool with waiting keys.
@@ -98,7 +98,7 @@ func (w sourceWait) items() (items []item) {
 			return c.HasPool(name) || slices.ContainsFunc(w.pods[name], sees)
 		}
 		items = append(items, item{
-			kind: attention.SourceNotJustified, object: name, concerns: concerns,
+			kind: attention.SourceNotJustified, object: name, visibleToLimited: concerns,
 			title: "Keys of pool " + name + " cannot attest while the chain justifies nothing",
 			text:  p.Text(), action: p.Advice(), command: p.Command(),
 		})
@@ -106,7 +106,7 @@ func (w sourceWait) items() (items []item) {
 	return items
 }
 
-func findSourceWait(f *facts) explainer {
+func findSourceWait(f *causeFacts) explainer {
 	own := make(map[string]*item)
 	for i := range f.items {
 		if it := &f.items[i]; it.kind == attention.SourceNotJustified {

@@ -28,7 +28,7 @@ func TestWaitCountsAllKeysThatAnItemCanBeAbout(t *testing.T) {
 	}))
 
 	chain := beacon.Finality{At: s.at, Present: 100, Head: 100, Justified: 90}
-	counts := takeCensus(s.state.View(), nil, chain, s.at).sourceWait.counts
+	counts := scanState(s.state.View(), nil, chain, s.at).sourceWait.counts
 	require.Equal(t, waitCount{pool: "default", waiting: 1, all: 2, first: 98, last: 98}, counts["ns/remote"])
 	require.Equal(t, waitCount{pool: "default", waiting: 1, all: 5, first: 98, last: 98}, counts["default"])
 	require.Zero(t, counts["ns/files"].waiting)

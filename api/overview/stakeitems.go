@@ -18,9 +18,9 @@ const (
 	beaconGrace        = 30 * time.Second
 	beaconSyncingGrace = 15 * time.Minute
 
-	slashedTitle  = "A validator was slashed"
-	slashedAction = "Find and stop the second validator client: it may have more of your keys."
-	listRetired   = "keysteward keys list --state retired"
+	slashedTitle       = "A validator was slashed"
+	slashedAction      = "Find and stop the second validator client: it may have more of your keys."
+	listRetiredCommand = "keysteward keys list --state retired"
 )
 
 // slashedItems returns items for slashings that are not finalized yet. They are listed at once, because a second validator
@@ -32,7 +32,7 @@ func slashedItems(view *fsm.View) (items []item) {
 			kind: attention.ValidatorSlashed, object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
 			text: "Key " + key + " is " + k.GetValidatorStatus() + " on the beacon chain. It is retired when that is final.",
 		}
-		it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
+		it.visibleToLimited = func(c *access.Caller) bool { return c.SeesKey(k) }
 		items = append(items, it)
 	}
 	return items
@@ -58,10 +58,10 @@ func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
 	}
 	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
 	k := view.Key(pubkey)
-	it.concerns = seesRetirement(r, k, view.PoolOf(k))
+	it.visibleToLimited = seesRetirement(r, k, view.PoolOf(k))
 	it.object = a.GetObject()
 	it.since = httpserver.Time(a.GetWallMs())
-	it.command = listRetired
+	it.command = listRetiredCommand
 	return []item{it}
 }
 
@@ -77,7 +77,7 @@ func seesRetirement(r audit.Retirement, k *fsmpb.Key, pool string) func(*access.
 const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
 	"Find out who before you pay for more keys of this seed."
 
-func ignoredItem(a *fsmpb.Audit) item {
+func ignoredStakeChangeItem(a *fsmpb.Audit) item {
 	return item{
 		kind: attention.StakeChangeIgnored, object: a.GetObject(), title: "The beacon chain ignored a request",
 		since:  httpserver.Time(a.GetWallMs()),
@@ -86,13 +86,13 @@ func ignoredItem(a *fsmpb.Audit) item {
 	}
 }
 
-func (s *snapshot) beaconItems() (items []item) {
-	for _, m := range s.cluster.Members {
+func (ov *fullOverview) beaconItems() (items []item) {
+	for _, m := range ov.cluster.Members {
 		// Skip an unreachable member. Its last report is never replaced, so the problems in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
-		r := s.reports[m.ID]
+		r := ov.reports[m.ID]
 		for _, p := range r.BeaconProblems {
 			if r.OtherGenesis.Has(p.Host) { // Another item names the cause.
 				continue

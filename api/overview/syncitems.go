@@ -12,13 +12,13 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const checkSyncClient = "Check the validator client's log, and that its beacon node has peers and gets blocks in time."
+const adviceCheckSyncClient = "Check the validator client's log, and that its beacon node has peers and gets blocks in time."
 
 // reasonSync marks the item about missed sync committee duties.
 const reasonSync = "sync"
 
-func (s *snapshot) syncItem(view *fsm.View, g beacon.Group) item {
-	it := item{kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool}
+func (ov *fullOverview) syncItem(view *fsm.View, g beacon.Group) item {
+	it := item{kind: attention.DutiesMissed, object: g.Pool, visibleToLimited: hasPool(g.Pool), title: "Pool " + g.Pool}
 	if g.Pod != "" {
 		it = podItem(attention.DutiesMissed, &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})
 		it.title = it.object
@@ -26,8 +26,8 @@ func (s *snapshot) syncItem(view *fsm.View, g beacon.Group) item {
 	it.reason = reasonSync
 	it.title += " misses sync committee duties"
 	it.text = fmt.Sprintf("The chain lacks %d of its %d sync committee messages of epoch %d. Each one is penalized.",
-		g.MissedSyncMessages, g.SyncMessages+g.MissedSyncMessages, s.chain.Epoch)
-	it.action = checkSyncClient
+		g.MissedSyncMessages, g.SyncMessages+g.MissedSyncMessages, ov.chain.Epoch)
+	it.action = adviceCheckSyncClient
 	pubkey, err := validator.ParsePublicKey(g.FailingSyncKey)
 	if err != nil { // A leader before version 0.8.0 names no key.
 		return it
@@ -51,11 +51,11 @@ func exitedSyncAdvice(view *fsm.View, k *fsmpb.Key) string {
 		return "Allocate the key to a pod."
 	}
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED {
-		return checkSyncClient
+		return adviceCheckSyncClient
 	}
 	for m := range view.PoolPods(fsm.PoolID(k)) {
 		if m.GetState() != fsmpb.PoolPod_STATE_SILENT {
-			return checkSyncClient
+			return adviceCheckSyncClient
 		}
 	}
 	return "Start a pod of the pool."

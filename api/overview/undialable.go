@@ -11,15 +11,15 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// askerHeader has the ID of the member that asks for a report.
-const askerHeader = "X-Keysteward-Member"
+// requesterHeader has the ID of the member that asks for a report.
+const requesterHeader = "X-Keysteward-Member"
 
 // oneWayLinks finds the members that ask this node for its report while it cannot reach them. Unlike other unreachable members, they
 // are known to run.
 type oneWayLinks struct {
 	mu sync.Mutex
-	// asked has an entry for each unreachable member.
-	asked map[string]requestTimes
+	// requests has an entry for each unreachable member.
+	requests map[string]requestTimes
 }
 
 // requestTimes are those of a member's first and last request since it became unreachable.
@@ -28,38 +28,38 @@ type requestTimes struct{ first, last time.Time }
 // isRecent allows for a member that waits for answers, and so asks only every two intervals.
 func (t requestTimes) isRecent() bool { return time.Since(t.last) < 3*reportInterval }
 
-func (l *oneWayLinks) noteRequest(member string) {
+func (l *oneWayLinks) recordRequest(member string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if before, unreachable := l.asked[member]; unreachable {
+	if before, unreachable := l.requests[member]; unreachable {
 		now := time.Now()
 		if !before.isRecent() {
 			before.first = now
 		}
-		l.asked[member] = requestTimes{first: before.first, last: now}
+		l.requests[member] = requestTimes{first: before.first, last: now}
 	}
 }
 
-// noteAnswers also counts the leader's status polls, which open new connections more often than reports do.
-func (l *oneWayLinks) noteAnswers(peers []node.Peer, answers map[string]received) {
+// recordAnswers also counts the leader's status polls, which open new connections more often than reports do.
+func (l *oneWayLinks) recordAnswers(peers []node.Peer, answers map[string]receivedReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := map[string]requestTimes{}
 	for _, p := range peers {
 		if answers[p.ID].unreachable || p.Silent {
-			next[p.ID] = l.asked[p.ID]
+			next[p.ID] = l.requests[p.ID]
 		}
 	}
-	l.asked = next
+	l.requests = next
 }
 
 func (l *oneWayLinks) members() (ids []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id, times := range l.asked {
+	for id, times := range l.requests {
 		// A node that starts asks the others a moment before they find it again.
-		lasting := times.last.Sub(times.first) >= 3*reportInterval
-		if lasting && times.isRecent() {
+		isPersistent := times.last.Sub(times.first) >= 3*reportInterval
+		if isPersistent && times.isRecent() {
 			ids = append(ids, id)
 		}
 	}
@@ -68,9 +68,9 @@ func (l *oneWayLinks) members() (ids []string) {
 }
 
 // cannotDial returns the names of the members that report a one-way link to this one.
-func (s *snapshot) cannotDial(id string) (names []string) {
-	for _, m := range s.cluster.Members {
-		if r := s.reports[m.ID]; !r.unreachable && slices.Contains(r.CannotDial, id) {
+func (ov *fullOverview) cannotDial(id string) (names []string) {
+	for _, m := range ov.cluster.Members {
+		if r := ov.reports[m.ID]; !r.unreachable && slices.Contains(r.CannotDial, id) {
 			names = append(names, m.Name)
 		}
 	}
@@ -79,7 +79,7 @@ func (s *snapshot) cannotDial(id string) (names []string) {
 
 func undialableItem(m wire.MemberFigures, by []string) item {
 	return item{
-		kind: attention.MemberUndialable, object: m.ID, title: m.Name + " runs, but cannot be dialed", command: clusterStatus,
+		kind: attention.MemberUndialable, object: m.ID, title: m.Name + " runs, but cannot be dialed", command: clusterStatusCommand,
 		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although its own connections arrive there. " +
 			"Members must dial each other to replicate and to sign.",
 		action: "Check the firewalls and network policies for its Raft port, and the address and certificate of its name.",

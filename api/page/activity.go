@@ -24,7 +24,7 @@ type activityList struct {
 	Key   string
 	Notes []string
 
-	visit *visit
+	visit *viewRequest
 }
 
 func (l activityList) NodeName(id string) string { return l.visit.NodeName(id) }
@@ -64,8 +64,8 @@ func (l activityList) Line(e wire.Event) eventLine {
 	return line
 }
 
-func (v *visit) activity() (any, error) {
-	before, err := v.position()
+func (v *viewRequest) activity() (any, error) {
+	before, err := v.afterParam()
 	if err != nil {
 		return nil, err
 	}
@@ -87,13 +87,13 @@ func (v *visit) activity() (any, error) {
 }
 
 // Areas returns the areas by which events can be filtered.
-func (v *visit) Areas() []string {
+func (v *viewRequest) Areas() []string {
 	all := []string{"keys", "deposits", "clouds", "cluster"}
 	return slices.DeleteFunc(all, func(area string) bool { return !v.Uses(wire.Area(area)) })
 }
 
 // keyHistory ignores the selected area, so that no filter hides a pod or a gap.
-func (v *visit) keyHistory(k *fsmpb.Key) activityList {
+func (v *viewRequest) keyHistory(k *fsmpb.Key) activityList {
 	history := events.OfKey(v.state, k)
 	slices.Reverse(history.Events)
 	pubkey := httpserver.Hex(k.GetPubkey())

@@ -23,13 +23,13 @@ var templateFiles embed.FS
 
 // The templates are parsed on first use, because the CLI commands are part of the same binary and do not need them.
 var templates = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(formats).ParseFS(templateFiles, "templates/*.html"))
+	return template.Must(template.New("").Funcs(templateFuncs).ParseFS(templateFiles, "templates/*.html"))
 })
 
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-func execute(name string, data any) ([]byte, error) {
+func executeTemplate(name string, data any) ([]byte, error) {
 	var out bytes.Buffer
 	if err := templates().ExecuteTemplate(&out, name+".html", data); err != nil {
 		return nil, fmt.Errorf("render the page: %w", err)
@@ -38,16 +38,16 @@ func execute(name string, data any) ([]byte, error) {
 }
 
 func sendPage(c *httpserver.Call, status int, name string, data any) (httpserver.Answer, error) {
-	body, err := execute(name, data)
-	return send(c, status, static.NewFile(httpserver.HTMLType, body)), err
+	body, err := executeTemplate(name, data)
+	return sendFile(c, status, static.NewFile(httpserver.HTMLType, body)), err
 }
 
-// send answers with a file, compressed if the client accepts that. Compression is safe because no page contains a secret
+// sendFile answers with a file, compressed if the client accepts that. Compression is safe because no page contains a secret
 // that the compressed length could reveal.
-func send(c *httpserver.Call, status int, f static.File) httpserver.Answer {
+func sendFile(c *httpserver.Call, status int, f static.File) httpserver.Answer {
 	body := f.Plain
 	header := http.Header{
-		"Content-Type": {f.ContentType}, "Content-Security-Policy": {policy}, "Referrer-Policy": {"same-origin"},
+		"Content-Type": {f.ContentType}, "Content-Security-Policy": {contentSecurityPolicy}, "Referrer-Policy": {"same-origin"},
 		"Cache-Control": {"no-store"}, "Vary": {"Accept", "Accept-Encoding"},
 	}
 	for coding := range strings.SplitSeq(c.Request().Header.Get("Accept-Encoding"), ",") {

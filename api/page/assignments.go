@@ -30,8 +30,8 @@ type assignmentList struct {
 	Next    string
 }
 
-// group holds the totals for one namespace. Only the pods that match the search are counted.
-type group struct {
+// namespaceTotals holds the totals for one namespace. Only the pods that match the search are counted.
+type namespaceTotals struct {
 	Name                string
 	Pods, Keys, Waiting int
 	// counted prevents a key that several pods share from being counted twice. Keys of the default pool are left out, because
@@ -39,7 +39,7 @@ type group struct {
 	counted map[string]bool
 }
 
-func (g *group) countKeys(p pod) {
+func (g *namespaceTotals) countKeys(p listedPod) {
 	if p.holding.Pool == 0 {
 		g.Keys += len(p.holding.Keys)
 		return
@@ -52,17 +52,17 @@ func (g *group) countKeys(p pod) {
 	}
 }
 
-func namespacesOf(sorted []pod) (names []string) {
+func namespacesOf(sorted []listedPod) (names []string) {
 	for _, p := range sorted {
 		names = append(names, p.GetNamespace())
 	}
 	return slices.Compact(names)
 }
 
-func (v *visit) assignments() (any, error) {
+func (v *viewRequest) assignments() (any, error) {
 	s := v.search()
 	visible := s.visiblePods()
-	named := s.namedKeys()
+	named := s.matchingKeys()
 	list := &assignmentList{Namespaces: namespacesOf(visible)}
 	if v.Param("by") != "key" {
 		// If the search matches keys but no pods, the keys are listed instead.
@@ -84,7 +84,7 @@ type keyTable struct {
 	Next    string
 }
 
-func (v *visit) keyTable(s *search, visible []pod, named []*fsmpb.Key) (table keyTable, _ error) {
+func (v *viewRequest) keyTable(s *search, visible []listedPod, named []*fsmpb.Key) (table keyTable, _ error) {
 	from, err := hex.DecodeString(v.Param("after"))
 	if err != nil {
 		return table, problem.BadField("after", "expected hex digits")
@@ -101,12 +101,12 @@ func (v *visit) keyTable(s *search, visible []pod, named []*fsmpb.Key) (table ke
 	return table, nil
 }
 
-func groupsOf(pods []pod) map[string]*group {
-	groups := make(map[string]*group)
+func totalsByNamespace(pods []listedPod) map[string]*namespaceTotals {
+	groups := make(map[string]*namespaceTotals)
 	for _, p := range pods {
 		g := groups[p.GetNamespace()]
 		if g == nil {
-			g = &group{Name: p.GetNamespace(), counted: map[string]bool{}}
+			g = &namespaceTotals{Name: p.GetNamespace(), counted: map[string]bool{}}
 			groups[g.Name] = g
 		}
 		g.Pods++
@@ -118,11 +118,11 @@ func groupsOf(pods []pod) map[string]*group {
 	return groups
 }
 
-func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
+func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod) {
 	list.Matches = len(pods)
-	groups := groupsOf(pods)
+	groups := totalsByNamespace(pods)
 	namespace, name, _ := strings.Cut(v.Param("after"), "/")
-	first, _ := slices.BinarySearchFunc(pods, pod{Pod: &fsmpb.Pod{Namespace: namespace, Name: name}}, pod.compare)
+	first, _ := slices.BinarySearchFunc(pods, listedPod{Pod: &fsmpb.Pod{Namespace: namespace, Name: name}}, listedPod.compare)
 	pods = pods[first:]
 	keys := 0
 	for i, p := range pods {
@@ -139,7 +139,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 		row := v.podRow(s, p, slices.Contains(open, p.Pod.FullName()))
 		row.Health = health[row.FullName]
 		v.showSigning(&row, p)
-		row.Toggle = v.Link("open", toggled(open, row.FullName))
+		row.Toggle = v.Link("open", toggleOpen(open, row.FullName))
 		row.Group = groups[p.GetNamespace()]
 		delete(groups, p.GetNamespace())
 		list.Columns.addPod(row)
@@ -150,10 +150,10 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 // maxOpen is the maximum number of expanded pods. It keeps the parameter `open` shorter than maxParameter.
 const maxOpen = 12
 
-func (v *visit) openPods(s *search, pods []pod, keys int) (open []string) {
+func (v *viewRequest) openPods(s *search, pods []listedPod, keys int) (open []string) {
 	chosen := strings.Split(v.Param("open"), ",")
 	for _, p := range pods {
-		byDefault := v.Param("open") == "" && (keys <= fewKeys || len(pods) == 1 || !s.namesPod(p))
+		byDefault := v.Param("open") == "" && (keys <= fewKeys || len(pods) == 1 || !s.matchesPod(p))
 		if name := p.Pod.FullName(); len(open) < maxOpen && (byDefault || slices.Contains(chosen, name)) {
 			open = append(open, name)
 		}
@@ -161,7 +161,7 @@ func (v *visit) openPods(s *search, pods []pod, keys int) (open []string) {
 	return open
 }
 
-func toggled(open []string, name string) string {
+func toggleOpen(open []string, name string) string {
 	others := slices.DeleteFunc(slices.Clone(open), func(n string) bool { return n == name })
 	if len(others) == len(open) {
 		others = append(others[max(0, len(others)+1-maxOpen):], name)

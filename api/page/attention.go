@@ -24,7 +24,7 @@ type attentionRows struct {
 }
 
 // Needs returns the attention items that belong to the current view.
-func (v *visit) Needs() attentionRows {
+func (v *viewRequest) Needs() attentionRows {
 	var all []attentionRow
 	for _, item := range v.Attention.Items {
 		if v.View.Area == "" || item.Area == v.View.Area {
@@ -41,8 +41,8 @@ func (v *visit) Needs() attentionRows {
 	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
-// needsOf returns the items of a key's or pod's page, without links that lead back to it.
-func (v *visit) needsOf(items []wire.AttentionItem) (rows attentionRows) {
+// attentionRowsOf returns the items of a key's or pod's page, without links that lead back to it.
+func (v *viewRequest) attentionRowsOf(items []wire.AttentionItem) (rows attentionRows) {
 	for _, item := range items {
 		row := v.attentionRowOf(item)
 		row.Link = ""
@@ -56,11 +56,11 @@ var solvingDialogs = map[*attention.Kind]struct{ action, label string }{
 	attention.DepositsStopped:    {"resume", "Resume deposits…"},
 }
 
-func (v *visit) mayResume(object string) bool {
+func (v *viewRequest) mayResume(object string) bool {
 	return v.May("unpause") && action.MayResume(v.call.Caller, v.state, object)
 }
 
-func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
+func (v *viewRequest) attentionRowOf(item wire.AttentionItem) attentionRow {
 	n := attentionRow{AttentionItem: item}
 	kind := attention.Of(item)
 	isPause := (kind == attention.SigningPaused || kind == attention.KeyRunsElsewhere) && item.Object != ""

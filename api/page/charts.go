@@ -25,14 +25,14 @@ func missedChart(times, missed []float64) (string, error) {
 }
 
 // HasDuties reports whether the overview's card of duties has more to say than one line.
-func (v *visit) HasDuties() bool {
+func (v *viewRequest) HasDuties() bool {
 	day := v.ChainDuties.Day
 	counted := v.Duties.Signed+v.Duties.Missed > 0 || day.Attested+day.MissedAttestations > 0
 	ofChain := len(v.Confirmations)+len(v.Chain.ScheduledForks) > 0 || v.Chain.NotFinalizing
 	return counted || ofChain || v.Duties.SilentKeys > 0
 }
 
-func (v *visit) DutyChart() (string, error) {
+func (v *viewRequest) DutyChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.Duties.Hours {
 		times = append(times, float64(h.Start.Unix()))
@@ -41,7 +41,7 @@ func (v *visit) DutyChart() (string, error) {
 	return missedChart(times, missed)
 }
 
-func (v *visit) ChainChart() (string, error) {
+func (v *viewRequest) ChainChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.ChainDuties.Hours {
 		times = append(times, float64(h.Start.Unix()))
@@ -50,7 +50,7 @@ func (v *visit) ChainChart() (string, error) {
 	return missedChart(times, missed)
 }
 
-func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
+func (v *viewRequest) PoolChart(day wire.PoolDay) (string, error) {
 	var times, missed []float64
 	for i, n := range day.MissedByHour {
 		start := v.At.Truncate(time.Hour).Add(time.Duration(i+1-len(day.MissedByHour)) * time.Hour)
@@ -61,19 +61,19 @@ func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
 }
 
 // Share returns the percentage of duties that were done. It rounds down, so that 100 % means that none was missed.
-func (*visit) Share(done, missed int64) string {
+func (*viewRequest) Share(done, missed int64) string {
 	hundredths := done * 10_000 / max(1, done+missed)
 	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"
 }
 
 // DutyShare returns the share of all kinds of duties that were done. A block without its payload counts as missed.
-func (v *visit) DutyShare(n wire.DutyCounts) string {
+func (v *viewRequest) DutyShare(n wire.DutyCounts) string {
 	done := n.Attested + n.Proposed - n.LostPayloads + n.SyncMessages
 	missed := n.MissedAttestations + n.MissedProposals + n.LostPayloads + n.MissedSyncMessages
 	return v.Share(done, missed)
 }
 
-func (v *visit) CommitChart() (string, error) {
+func (v *viewRequest) CommitChart() (string, error) {
 	var times, slow, median []float64
 	for _, m := range v.Cluster.Commits {
 		times = append(times, float64(m.Start.Unix()))
@@ -83,4 +83,6 @@ func (v *visit) CommitChart() (string, error) {
 	return chartData(times, slow, median)
 }
 
-func (v *visit) LastCommits() wire.CommitMinute { return v.Cluster.Commits[len(v.Cluster.Commits)-1] }
+func (v *viewRequest) LastCommits() wire.CommitMinute {
+	return v.Cluster.Commits[len(v.Cluster.Commits)-1]
+}

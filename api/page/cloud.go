@@ -48,7 +48,7 @@ type cloudCluster struct {
 
 // cloud returns the page of the cloud in the parameter `open`. It returns nil, and no error, for a cloud that the caller cannot see,
 // so that an open page says when its cloud was deleted.
-func (v *visit) cloud() (any, error) {
+func (v *viewRequest) cloud() (any, error) {
 	project, name, _ := strings.Cut(v.Param("open"), "/")
 	k := v.state.Cloud(project, name)
 	if k == nil || !v.call.Caller.SeesProject(k.GetProject()) {
@@ -67,13 +67,13 @@ func (v *visit) cloud() (any, error) {
 	granted := grantsOf(v.state, k)
 	for _, u := range p.Settings.GetUsers() {
 		id := u.GetIdentity()
-		p.Members = append(p.Members, granted.to(cloudMember{
+		p.Members = append(p.Members, granted.memberWithRights(cloudMember{
 			Name: u.GetName(), Identity: fsm.IdentityText(id), IsTeam: id.GetGroup() != "",
 			Suspended: v.state.IsSuspended(id.GetEmail(), id.GetSubject()),
 		}))
 	}
 	for _, group := range p.Settings.GetGroups() {
-		p.Members = append(p.Members, granted.to(cloudMember{Name: group, IsGroup: true}))
+		p.Members = append(p.Members, granted.memberWithRights(cloudMember{Name: group, IsGroup: true}))
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(row.Cells)) {
 		for _, cell := range row.Cells[cluster] {
@@ -87,7 +87,7 @@ func (v *visit) cloud() (any, error) {
 }
 
 // teamSizes asks the leader, which alone counts members. Without a leader, the page is shown without them.
-func (v *visit) teamSizes(cloudPath string) map[string][]string {
+func (v *viewRequest) teamSizes(cloudPath string) map[string][]string {
 	if contact := v.call.Node().LastContact(); contact < 0 || contact > time.Second {
 		return nil
 	}
@@ -121,8 +121,8 @@ func grantsOf(v *fsm.View, k *fsmpb.LogicalCloud) grants {
 	return grants{k.GetNamespace(), fsm.WantedSettings(k).GetClusterRoles(), permissions}
 }
 
-// to returns a member with its rights.
-func (g grants) to(m cloudMember) cloudMember {
+// memberWithRights returns a member with its rights.
+func (g grants) memberWithRights(m cloudMember) cloudMember {
 	for _, role := range g.roles {
 		if m.isAmong(role.GetUsers(), role.GetGroups()) {
 			m.Roles = append(m.Roles, role.GetName())

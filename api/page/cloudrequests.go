@@ -17,7 +17,7 @@ type requestRow struct {
 	Waits string
 }
 
-// requestStep has the Shape of a [status]. State says the same in words.
+// requestStep has the Shape of a [statusLabel]. State says the same in words.
 type requestStep struct{ Name, Shape, State string }
 
 // These are the steps of a CSR, as indexes of requestSteps.

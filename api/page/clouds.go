@@ -41,18 +41,18 @@ type cloudRow struct {
 type cloudCell struct {
 	wire.CloudClusterStatus
 
-	Status      status
+	Status      statusLabel
 	MayDownload bool
 }
 
 type clusterRow struct {
 	Name, Server, Version, Detail string
-	Status                        status
+	Status                        statusLabel
 	Expires                       time.Time
 }
 
 // cloudSteps names the step that is next, as `keysteward clouds status` does.
-var cloudSteps = map[wire.CloudStep]status{
+var cloudSteps = map[wire.CloudStep]statusLabel{
 	wire.CloudStepInstantiate: {"off", "Not instantiated"}, wire.CloudStepUpdate: {"warn", "Needs update"},
 	wire.CloudStepKey: {"wait", "Waits for key"}, wire.CloudStepRequest: {"wait", "Waits for request"},
 	wire.CloudStepApproval: {"wait", "Waits for approval"}, wire.CloudStepCertificate: {"wait", "Waits for certificate"},
@@ -61,8 +61,8 @@ var cloudSteps = map[wire.CloudStep]status{
 	wire.CloudStepRemove: {"wait", "Removing"}, wire.CloudStepRemoved: {"off", "Removed"},
 }
 
-func (v *visit) clouds() (any, error) {
-	skip, err := v.position()
+func (v *viewRequest) clouds() (any, error) {
+	skip, err := v.afterParam()
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (v *visit) clouds() (any, error) {
 	return list, nil
 }
 
-func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
+func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
 	row := cloudRow{
@@ -126,33 +126,33 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	return row, nil
 }
 
-func cellStatus(c wire.CloudClusterStatus) status {
-	s := cmp.Or(cloudSteps[c.Step], status{"wait", capital(string(c.Step))})
+func cellStatus(c wire.CloudClusterStatus) statusLabel {
+	s := cmp.Or(cloudSteps[c.Step], statusLabel{"wait", capitalize(string(c.Step))})
 	switch {
 	case c.Step == wire.CloudStepReady && !c.Ready && c.Reason.Code == "":
-		return status{"wait", "Not checked yet"}
+		return statusLabel{"wait", "Not checked yet"}
 	case c.Step == wire.CloudStepReady && !c.Ready, c.Reason.Code == "expired":
-		return status{"bad", words(c.Reason.Code)}
+		return statusLabel{"bad", codeToWords(c.Reason.Code)}
 	case c.Reason.Code != "" && s.Shape != "bad":
 		s.Shape = "warn"
 	}
 	return s
 }
 
-func (v *visit) clusterRows() (rows []clusterRow) {
+func (v *viewRequest) clusterRows() (rows []clusterRow) {
 	if v.Limited() && len(v.call.Caller.Projects) == 0 {
 		return nil
 	}
 	for c := range v.state.AllKubernetesClusters() {
 		h := c.GetHealth()
 		row := clusterRow{
-			Name: c.GetProvider() + "/" + c.GetMetadata().GetName(), Server: c.GetServer(), Status: status{"", "Reachable"},
+			Name: c.GetProvider() + "/" + c.GetMetadata().GetName(), Server: c.GetServer(), Status: statusLabel{"", "Reachable"},
 			Version: h.GetVersion(), Detail: h.GetDetail(), Expires: httpserver.Time(h.GetExpiresWallMs()),
 		}
 		if h == nil {
-			row.Status = status{"wait", "Not checked yet"}
+			row.Status = statusLabel{"wait", "Not checked yet"}
 		} else if h.GetCode() != "" {
-			row.Status = status{"bad", words(h.GetCode())}
+			row.Status = statusLabel{"bad", codeToWords(h.GetCode())}
 		}
 		rows = append(rows, row)
 	}

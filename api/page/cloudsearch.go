@@ -34,11 +34,11 @@ func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
 		if !seen {
 			i = len(users)
 			at[u.GetName()] = i
-			users = append(users, listedUser{Name: u.GetName(), found: finds(text, u.GetName())})
+			users = append(users, listedUser{Name: u.GetName(), found: matchesSearch(text, u.GetName())})
 		}
 		id := u.GetIdentity()
 		switch {
-		case finds(text, cmp.Or(id.GetEmail(), id.GetSubject(), id.GetGroup())):
+		case matchesSearch(text, cmp.Or(id.GetEmail(), id.GetSubject(), id.GetGroup())):
 			users[i].Who = fsm.IdentityText(id)
 			users[i].found = true
 		case id.GetGroup() != "" && users[i].Who == "":
@@ -48,13 +48,13 @@ func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
 	return users
 }
 
-func finds(text, name string) bool {
+func matchesSearch(text, name string) bool {
 	return text != "" && strings.Contains(strings.ToLower(name), text)
 }
 
 func cloudMatches(k *fsmpb.LogicalCloud, text string) bool {
 	names := append([]string{k.GetProject() + "/" + k.GetMetadata().GetName(), k.GetNamespace()}, k.GetGroups()...)
-	if text == "" || slices.ContainsFunc(names, func(name string) bool { return finds(text, name) }) {
+	if text == "" || slices.ContainsFunc(names, func(name string) bool { return matchesSearch(text, name) }) {
 		return true
 	}
 	return slices.ContainsFunc(usersOf(k, text), func(u listedUser) bool { return u.found })

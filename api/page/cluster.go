@@ -8,7 +8,7 @@ import (
 )
 
 // cluster returns the data that the cluster view needs in addition to the overview: the key-encryption keys.
-func (v *visit) cluster() (any, error) {
+func (v *viewRequest) cluster() (any, error) {
 	var seal wire.Seal
 	if v.Limited() {
 		return seal, nil
@@ -17,21 +17,21 @@ func (v *visit) cluster() (any, error) {
 	return seal, err
 }
 
-var memberStatuses = map[wire.MemberState]status{
+var memberStatuses = map[wire.MemberState]statusLabel{
 	wire.MemberStateLeader: {"lead", "Leader"}, wire.MemberStateInSync: {"", "In sync"},
 	wire.MemberStateLagging: {"warn", "Lagging"}, wire.MemberStateJoining: {"wait", "Joining"},
 	wire.MemberStateSealed: {"bad", "Sealed"}, wire.MemberStateNoLeader: {"warn", "No leader"},
 	wire.MemberStateUnreachable: {"bad", "Unreachable"},
 }
 
-func memberStatus(state wire.MemberState) status {
-	return cmp.Or(memberStatuses[state], status{"wait", "Unknown"})
+func memberStatus(state wire.MemberState) statusLabel {
+	return cmp.Or(memberStatuses[state], statusLabel{"wait", "Unknown"})
 }
 
-func (v *visit) OneAddress() bool { return v.cfg.OneAddress }
+func (v *viewRequest) OneAddress() bool { return v.cfg.OneAddress }
 
 // OtherNodes returns the addresses of the other members by name, so that the page can link to them if this node fails.
-func (v *visit) OtherNodes() map[string]string {
+func (v *viewRequest) OtherNodes() map[string]string {
 	others := make(map[string]string)
 	for _, m := range v.Cluster.Members {
 		if address := v.state.Member(m.ID).GetApiUrl(); m.ID != v.Node && address != "" {

@@ -20,34 +20,34 @@ var (
 	randomText        = regexp.MustCompile(`^[\w-]{22,128}$`)
 )
 
-// attempt is a command line that waits for its code. A link chooses only the port, so a code never leaves the browser's machine.
-type attempt struct{ loopback, state, challenge string }
+// commandLineAttempt is a command line that waits for its code. A link chooses only the port, so a code never leaves the browser's computer.
+type commandLineAttempt struct{ loopback, state, challenge string }
 
-func readAttempt(query url.Values) (attempt, error) {
+func readAttempt(query url.Values) (commandLineAttempt, error) {
 	port, err := strconv.ParseUint(query.Get("port"), 10, 16)
-	a := attempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: query.Get("state"), challenge: query.Get("challenge")}
+	a := commandLineAttempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: query.Get("state"), challenge: query.Get("challenge")}
 	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
 		return a, problem.BadField("port", "this link is incomplete: open the whole address that keysteward login --sso prints")
 	}
 	return a, nil
 }
 
-func (a attempt) callback(query url.Values) string {
+func (a commandLineAttempt) callback(query url.Values) string {
 	query.Set("state", a.state)
 	return a.loopback + "/?" + query.Encode()
 }
 
 // waitingAttempt returns the command line that waits for a sign-in with the destination next.
-func waitingAttempt(next string) (_ attempt, waits bool) {
+func waitingAttempt(next string) (_ commandLineAttempt, waits bool) {
 	to, err := url.Parse(next)
 	if err != nil || to.Path != commandLinePath {
-		return attempt{}, false
+		return commandLineAttempt{}, false
 	}
 	a, err := readAttempt(to.Query())
 	return a, err == nil
 }
 
-type confirmation struct {
+type confirmationPage struct {
 	Session wire.Session
 	Cancel  string
 	// Next is the address of this page.
@@ -59,10 +59,10 @@ func showConfirmation(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	page := confirmation{Session: c.Session(), Cancel: a.callback(url.Values{}), Next: c.Request().URL.RequestURI()}
+	page := confirmationPage{Session: c.Session(), Cancel: a.callback(url.Values{}), Next: c.Request().URL.RequestURI()}
 	answer, err := sendPage(c, http.StatusOK, "command-line", page)
 	// Browsers apply form-action also to the redirect that follows a form.
-	answer.Header.Set("Content-Security-Policy", strings.Replace(policy, "form-action", "form-action "+a.loopback, 1))
+	answer.Header.Set("Content-Security-Policy", strings.Replace(contentSecurityPolicy, "form-action", "form-action "+a.loopback, 1))
 	return answer, err
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // CSVLink returns the address of the current search as CSV.
-func (v *visit) CSVLink() string {
+func (v *viewRequest) CSVLink() string {
 	query := url.Values{}
 	for _, name := range searchParameters {
 		if strings.TrimSpace(v.Param(name)) != "" {
@@ -33,20 +33,20 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := refuseEmptyFilters(c, checked); err != nil {
 		return httpserver.Answer{}, err
 	}
-	v := s.newVisit(c)
+	v := s.newViewRequest(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)
 		found := v.search()
 		// "waiting" is a status of pods, not of keys. For this filter, export the keys that are reserved for waiting pods.
-		waiting := found.status == "waiting"
+		waiting := found.stateFilter == "waiting"
 		if waiting {
-			found.status = ""
+			found.stateFilter = ""
 		}
 		_ = w.Write([]string{ // A failure is reported later by w.Error.
 			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
 			"pool", "pods",
 		})
-		for k := range found.keys(found.visiblePods(), found.namedKeys(), nil) {
+		for k := range found.keys(found.visiblePods(), found.matchingKeys(), nil) {
 			if waiting && k.GetReservedBy() == "" {
 				continue
 			}
@@ -61,7 +61,7 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-func (v *visit) csvRecord(k *fsmpb.Key) []string {
+func (v *viewRequest) csvRecord(k *fsmpb.Key) []string {
 	var pods []string
 	for _, p := range v.call.PodsOf(k) {
 		pods = append(pods, p.FullName())

@@ -26,13 +26,13 @@ type depositRow struct {
 	Pubkey, Pod, Fee, Waits, Transaction, Explorer string
 	Attempts                                       int
 	Shared                                         bool
-	Steps                                          []step
+	Steps                                          []depositStep
 	Replaced                                       time.Time
 }
 
-// step is a column of a deposit's timeline. At can be zero for a completed step, because earlier Keysteward versions did not
+// depositStep is a column of a deposit's timeline. At can be zero for a completed step, because earlier Keysteward versions did not
 // record the time.
-type step struct {
+type depositStep struct {
 	Name, Class string
 	Reached     bool
 	At          time.Time
@@ -46,8 +46,8 @@ func (l *depositList) Columns() int {
 	return 10
 }
 
-func (v *visit) deposits() (any, error) {
-	after, err := v.position()
+func (v *viewRequest) deposits() (any, error) {
+	after, err := v.afterParam()
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (v *visit) deposits() (any, error) {
 }
 
 // listPending lists the pending deposits, oldest first. This way a deposit keeps its place in the table as it advances.
-func (v *visit) listPending(list *depositList, from uint64) {
+func (v *viewRequest) listPending(list *depositList, from uint64) {
 	var pending []*fsmpb.Deposit
 	for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
 		for d := range v.state.DepositsIn(state) {
@@ -88,13 +88,13 @@ func (v *visit) listPending(list *depositList, from uint64) {
 	}
 }
 
-func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
+func (v *viewRequest) depositRow(d *fsmpb.Deposit) depositRow {
 	k := v.state.Key(d.GetPubkey())
 	times := v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
 	row := depositRow{
-		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: owner(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
+		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: holderName(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
 		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
-		Steps: []step{
+		Steps: []depositStep{
 			{Name: "Planned", At: times.Planned},
 			{Name: "Signed", At: times.Signed},
 			{Name: "Sent", At: times.Sent},
@@ -103,7 +103,7 @@ func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
 		},
 	}
 	for _, a := range d.GetAttempts() {
-		row.Fee = billions(a.GetFeeCapWei())
+		row.Fee = formatBillions(a.GetFeeCapWei())
 		row.Transaction = httpserver.Hex(a.GetTxHash())
 		if bytes.Equal(a.GetTxHash(), d.GetTxHash()) {
 			break
@@ -125,31 +125,31 @@ func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
 }
 
 // WaitsFor returns what the deposits in the given state are waiting for.
-func (v *visit) WaitsFor(state fsmpb.DepositState) status {
+func (v *viewRequest) WaitsFor(state fsmpb.DepositState) statusLabel {
 	code := waiting.Code(v.state.DepositStatus().GetCode())
 	signed := state != fsmpb.DepositState_DEPOSIT_STATE_PLANNED
 	beforeSigning := code == waiting.InsufficientFunds || code == waiting.DailyLimit || code == waiting.DepositsOff
 	switch {
 	case state == fsmpb.DepositState_DEPOSIT_STATE_FINAL:
-		return status{}
+		return statusLabel{}
 	case state == fsmpb.DepositState_DEPOSIT_STATE_MINED:
-		return status{"wait", "Not finalized yet"}
+		return statusLabel{"wait", "Not finalized yet"}
 	case code != "" && (!signed || !beforeSigning):
-		return status{"warn", words(string(code))}
+		return statusLabel{"warn", codeToWords(string(code))}
 	case signed:
-		return status{"wait", "Not in a block yet"}
+		return statusLabel{"wait", "Not in a block yet"}
 	}
-	return status{"wait", "Not signed yet"}
+	return statusLabel{"wait", "Not signed yet"}
 }
 
 type stepCount struct {
 	Name  string
-	Waits status
+	Waits statusLabel
 	Count int64
 }
 
 // PendingSteps counts the pending deposits for the overview.
-func (v *visit) PendingSteps() []stepCount {
+func (v *viewRequest) PendingSteps() []stepCount {
 	n := v.Deposits.Counts
 	return []stepCount{
 		{"Planned", v.WaitsFor(fsmpb.DepositState_DEPOSIT_STATE_PLANNED), n["planned"]},

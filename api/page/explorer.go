@@ -9,13 +9,13 @@ var explorers = map[string]struct{ beacon, execution string }{
 }
 
 // Explorer returns the URL of a validator, transaction or address in a block explorer. It returns "" for a custom network.
-func (v *visit) Explorer(kind, value string) string {
-	sites, known := explorers[v.Network]
+func (v *viewRequest) Explorer(kind, value string) string {
+	explorer, known := explorers[v.Network]
 	switch {
 	case !known || value == "":
 		return ""
 	case kind == "validator":
-		return sites.beacon + "/validator/" + value
+		return explorer.beacon + "/validator/" + value
 	}
-	return sites.execution + "/" + kind + "/" + value
+	return explorer.execution + "/" + kind + "/" + value
 }

@@ -12,8 +12,8 @@ const finalRows = 20
 
 // finalPage has the validator keys for one page of the list of finalized deposits.
 type finalPage struct {
-	of   finalQuery
-	keys []*fsmpb.Key
+	query finalQuery
+	keys  []*fsmpb.Key
 }
 
 // finalQuery is the cache key for a page of finalized deposits. Only callers with access to the whole cluster use the cache.
@@ -24,11 +24,11 @@ type finalQuery struct {
 	restoredMs     int64
 }
 
-func (v *visit) listFinal(list *depositList, before uint64) {
+func (v *viewRequest) listFinal(list *depositList, before uint64) {
 	m := v.state.Meta()
 	query := finalQuery{before, m.GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL], m.GetRestore().GetWallMs()}
 	page := v.lastFinal.Load()
-	if page == nil || page.of != query || v.Limited() {
+	if page == nil || page.query != query || v.Limited() {
 		page = &finalPage{query, v.newestFinal(before)}
 	}
 	if !v.Limited() {
@@ -45,7 +45,7 @@ func (v *visit) listFinal(list *depositList, before uint64) {
 
 // newestFinal returns the keys of the newest final deposits. It returns one more than fits on a page, which shows whether
 // another page follows. It scans the keys, because final deposits are stored encoded and have no index.
-func (v *visit) newestFinal(before uint64) (newest []*fsmpb.Key) {
+func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	oldest := uint64(0)
 	before = cmp.Or(before, math.MaxUint64)
 	for k := range v.state.Keys(nil) {

@@ -15,29 +15,29 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-var formats = template.FuncMap{
+var templateFuncs = template.FuncMap{
 	"static": func(name string) string { return "/static/" + name + "?" + static.Version() },
-	"number": number, "count": count, "short": short, "capital": capital, "size": size,
-	"eth":     func(wei string) string { return decimal(wei, format.ETHDigits, false) },
-	"owed":    func(wei string) string { return decimal(wei, format.ETHDigits, true) },
-	"gwei":    func(wei string) string { return decimal(wei, format.GweiDigits, false) },
+	"number": groupDigits, "count": countWithNoun, "short": abbreviate, "capital": capitalize, "size": formatBytes,
+	"eth":     func(wei string) string { return formatDecimal(wei, format.ETHDigits, false) },
+	"owed":    func(wei string) string { return formatDecimal(wei, format.ETHDigits, true) },
+	"gwei":    func(wei string) string { return formatDecimal(wei, format.GweiDigits, false) },
 	"time":    func(t time.Time) template.HTML { return timeElement(t, "") },
 	"exact":   func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
 	"date":    func(t time.Time) string { return t.UTC().Format("Jan 2 15:04 MST") },
 	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },
-	"words": words, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod, "poolAddress": address.Pool,
+	"words": codeToWords, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod, "poolAddress": address.Pool,
 	"add":    func(a, b int64) int64 { return a + b },
-	"member": memberStatus, "health": healthStatus, "results": resultsOf, "state": stateWord, "parts": parts,
+	"member": memberStatus, "health": healthStatus, "results": resultsOf, "state": stateLabel, "parts": splitCopyable,
 }
 
-// status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, paused,
+// statusLabel is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, paused,
 // unknown, lead, warn or bad.
-type status struct{ Shape, Word string }
+type statusLabel struct{ Shape, Word string }
 
-// number formats a non-negative integer with thousands separators.
-func number(n any) string {
+// groupDigits formats a non-negative integer with thousands separators.
+func groupDigits(n any) string {
 	digits := fmt.Sprint(n)
 	for i := len(digits) - 3; i > 0; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
@@ -45,15 +45,15 @@ func number(n any) string {
 	return digits
 }
 
-func count(n any, one, many string) string {
-	if text := number(n); text != "1" {
+func countWithNoun(n any, one, many string) string {
+	if text := groupDigits(n); text != "1" {
 		return text + " " + many
 	}
 	return "1 " + one
 }
 
-// decimal divides amount by 10^places and formats the result with two decimals. Set roundUp for an amount that must be paid.
-func decimal(amount string, places int, roundUp bool) string {
+// formatDecimal divides amount by 10^places and formats the result with two decimals. Set roundUp for an amount that must be paid.
+func formatDecimal(amount string, places int, roundUp bool) string {
 	n, valid := new(big.Int).SetString(amount, 10)
 	if !valid {
 		return ""
@@ -62,18 +62,18 @@ func decimal(amount string, places int, roundUp bool) string {
 	if n.Sign() > 0 && whole+fraction == "000" {
 		return "< 0.01"
 	}
-	return number(whole) + "." + fraction
+	return groupDigits(whole) + "." + fraction
 }
 
-// billions formats n divided by 10^9, which converts gwei to ETH and wei to gwei. It returns "" for 0.
-func billions(n uint64) string {
+// formatBillions formats n divided by 10^9, which converts gwei to ETH and wei to gwei. It returns "" for 0.
+func formatBillions(n uint64) string {
 	if n == 0 {
 		return ""
 	}
-	return decimal(strconv.FormatUint(n, 10), format.GweiDigits, false)
+	return formatDecimal(strconv.FormatUint(n, 10), format.GweiDigits, false)
 }
 
-func size(n int64) string {
+func formatBytes(n int64) string {
 	value := float64(n) / 1000
 	units := []string{"kB", "MB", "GB", "TB"}
 	for value >= 1000 && len(units) > 1 {
@@ -83,24 +83,24 @@ func size(n int64) string {
 	return fmt.Sprintf("%.1f %s", value, units[0])
 }
 
-// short abbreviates a public key, hash or address.
-func short(value string) string {
+// abbreviate abbreviates a public key, hash or address.
+func abbreviate(value string) string {
 	if len(value) < 20 {
 		return value
 	}
 	return value[:8] + "…" + value[len(value)-6:]
 }
 
-func capital(text string) string {
+func capitalize(text string) string {
 	_, n := utf8.DecodeRuneInString(text)
 	return strings.ToUpper(text[:n]) + text[n:]
 }
 
 var wordEnd = regexp.MustCompile(`([a-z])(?:-|([A-Z]))`)
 
-// words turns a code such as daily-limit or InstantiateFailed into words: "Daily limit", "Instantiate failed".
-func words(code string) string {
-	return capital(strings.ToLower(wordEnd.ReplaceAllString(code, "$1 $2")))
+// codeToWords turns a code such as daily-limit or InstantiateFailed into words: "Daily limit", "Instantiate failed".
+func codeToWords(code string) string {
+	return capitalize(strings.ToLower(wordEnd.ReplaceAllString(code, "$1 $2")))
 }
 
 // timeElement returns an HTML time element in UTC. The page's script converts it to local time.
@@ -113,17 +113,17 @@ func timeElement(t time.Time, attribute string) template.HTML {
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
 }
 
-// part is a piece of text, optionally followed by a value that can be copied.
-type part struct{ Text, Value string }
+// textPart is a piece of text, optionally followed by a value that can be copied.
+type textPart struct{ Text, Value string }
 
 var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)
 
-// parts splits a text at each public key, hash and address, so that the page can offer to copy these values.
-func parts(text string) (all []part) {
+// splitCopyable splits a text at each public key, hash and address, so that the page can offer to copy these values.
+func splitCopyable(text string) (all []textPart) {
 	from := 0
 	for _, at := range longHex.FindAllStringIndex(text, -1) {
-		all = append(all, part{text[from:at[0]], text[at[0]:at[1]]})
+		all = append(all, textPart{text[from:at[0]], text[at[0]:at[1]]})
 		from = at[1]
 	}
-	return append(all, part{Text: text[from:]})
+	return append(all, textPart{Text: text[from:]})
 }

@@ -46,11 +46,11 @@ type gridRow struct {
 type gridCell struct{ Class, Title string }
 
 var (
-	cellWords = map[wire.EpochState]string{
+	cellLabels = map[wire.EpochState]string{
 		wire.EpochStateDone: "done", wire.EpochStatePartly: "partly done", wire.EpochStateMissed: "missed",
 		wire.EpochStatePaused: "paused", wire.EpochStateRunning: "running", wire.EpochStateUnknown: "not known",
 	}
-	sourceWords = map[wire.EpochSource]string{wire.EpochSourceSigned: "signed", wire.EpochSourceChain: "on chain"}
+	sourceLabels = map[wire.EpochSource]string{wire.EpochSourceSigned: "signed", wire.EpochSourceChain: "on chain"}
 )
 
 // newGrid returns nil for a grid without cells.
@@ -68,7 +68,7 @@ func newGrid(g wire.EpochGrid) *grid {
 	}
 	times := make([]string, epochs)
 	for i := range times {
-		times[i] = fmt.Sprintf("Epoch %s, %s: ", number(g.FirstEpoch+int64(i)), clockTime(epochStart(g, i)))
+		times[i] = fmt.Sprintf("Epoch %s, %s: ", groupDigits(g.FirstEpoch+int64(i)), clockTime(epochStart(g, i)))
 	}
 	for _, r := range g.Rows {
 		drawn.Rows = append(drawn.Rows, gridRowOf(r, times))
@@ -86,7 +86,7 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
 
 func gridRowOf(r wire.EpochRow, times []string) gridRow {
 	name := objectName(r.Object)
-	row := gridRow{ObjectHealth: r.Object, Label: name, Source: sourceWords[r.Source], Summary: r.Summary}
+	row := gridRow{ObjectHealth: r.Object, Label: name, Source: sourceLabels[r.Source], Summary: r.Summary}
 	switch r.Object.Kind {
 	case wire.ObjectKindPool:
 		row.Label = "Pool " + name
@@ -94,7 +94,7 @@ func gridRowOf(r wire.EpochRow, times []string) gridRow {
 	case wire.ObjectKindPod:
 		row.Link = address.Pod(name)
 	case wire.ObjectKindKey:
-		row.Label = short(name)
+		row.Label = abbreviate(name)
 	}
 	for i, c := range r.Cells {
 		row.Cells = append(row.Cells, gridCell{Class: cellClass(c), Title: times[i] + cellText(c)})
@@ -115,16 +115,16 @@ func cellClass(c wire.EpochCell) string {
 }
 
 func cellText(c wire.EpochCell) string {
-	text := cmp.Or(cellWords[c.State], cellWords[wire.EpochStateUnknown])
+	text := cmp.Or(cellLabels[c.State], cellLabels[wire.EpochStateUnknown])
 	if keys := max(c.Expected, c.Attested); keys > 0 {
-		text += ", " + number(c.Attested) + " of " + count(keys, "attestation", "attestations")
-		text += " " + cmp.Or(sourceWords[c.Source], "known")
+		text += ", " + groupDigits(c.Attested) + " of " + countWithNoun(keys, "attestation", "attestations")
+		text += " " + cmp.Or(sourceLabels[c.Source], "known")
 	}
 	if c.Blocks > 0 {
-		text += ", " + count(c.Blocks, "block", "blocks")
+		text += ", " + countWithNoun(c.Blocks, "block", "blocks")
 	}
 	if c.LostBlocks > 0 {
-		text += ", " + count(c.LostBlocks, "lost block", "lost blocks")
+		text += ", " + countWithNoun(c.LostBlocks, "lost block", "lost blocks")
 	}
 	return text
 }
@@ -133,12 +133,12 @@ func cellText(c wire.EpochCell) string {
 type timeline struct {
 	Epochs int
 	Start  time.Time
-	Terms  []term
+	Terms  []leaderSpan
 }
 
-// term is the time of one leader, or a time without one. Its place is given in percent for an SVG
+// leaderSpan is the time of one leader, or a time without one. Its place is given in percent for an SVG
 // element, because the Content-Security-Policy forbids inline styles.
-type term struct {
+type leaderSpan struct {
 	Name, Title, X, Width string
 	// Change is set if another leader, or none, came before it within the timeline.
 	Change bool
@@ -159,8 +159,8 @@ func newTimeline(g wire.EpochGrid, epochs int) timeline {
 			to = place(g.Leaders[i+1].Since)
 		}
 		if to > from {
-			line.Terms = append(line.Terms, term{
-				Name: l.Name, Title: termText(l), X: percent(from), Width: percent(to - from), Change: len(line.Terms) > 0,
+			line.Terms = append(line.Terms, leaderSpan{
+				Name: l.Name, Title: leaderSpanText(l), X: percent(from), Width: percent(to - from), Change: len(line.Terms) > 0,
 			})
 		}
 	}
@@ -169,22 +169,22 @@ func newTimeline(g wire.EpochGrid, epochs int) timeline {
 
 func percent(n float64) string { return strconv.FormatFloat(n, 'f', 2, 64) + "%" }
 
-func termText(l wire.LeaderSpan) string {
+func leaderSpanText(l wire.LeaderSpan) string {
 	return cmp.Or(l.Name, "No leader") + " from " + clockTime(l.Since)
 }
 
 func leaderSummary(leaders []wire.LeaderSpan) string {
 	parts := []string{"Leaders:"}
 	for _, l := range leaders {
-		parts = append(parts, termText(l)+".")
+		parts = append(parts, leaderSpanText(l)+".")
 	}
 	return strings.Join(parts, " ")
 }
 
 // OverviewGrid returns the grid of the overview.
-func (v *visit) OverviewGrid() *grid { return newGrid(v.Grid) }
+func (v *viewRequest) OverviewGrid() *grid { return newGrid(v.Grid) }
 
-func (v *visit) gridOf(f overview.Filter) *grid {
+func (v *viewRequest) gridOf(f overview.Filter) *grid {
 	drawn := newGrid(v.cfg.Overview.Grid(v.call.Caller, f, gridRows))
 	if drawn != nil && f.Pool != "" {
 		drawn.MoreLink += "?pool=" + url.QueryEscape(f.Pool)
@@ -198,13 +198,13 @@ type epochList struct {
 	Next string
 }
 
-func (v *visit) epochs() (any, error) {
-	after, err := v.position()
+func (v *viewRequest) epochs() (any, error) {
+	after, err := v.afterParam()
 	if err != nil {
 		return nil, err
 	}
-	const beyondAllRows = 1 << 24
-	skipped := int(min(httpserver.Int(after), beyondAllRows))
+	const maxOffset = 1 << 24
+	skipped := int(min(httpserver.Int(after), maxOffset))
 	g := v.cfg.Overview.Grid(v.call.Caller, overview.Filter{Pool: v.Param("pool")}, skipped+pageRows)
 	var list epochList
 	if g.TotalRows > len(g.Rows) {

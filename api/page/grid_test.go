@@ -29,12 +29,12 @@ func exampleGrid(last ...wire.EpochCell) wire.EpochGrid {
 func TestLeadersLineUpWithTheCellsAtBothWidths(t *testing.T) {
 	t.Parallel()
 	drawn := newGrid(exampleGrid())
-	require.Equal(t, []term{
+	require.Equal(t, []leaderSpan{
 		{"n1", "n1 from 09:00:00 UTC", "0.00%", "25.00%", false},
 		{"n2", "n2 from 10:16:00 UTC", "25.00%", "56.25%", true},
 		{"n3", "n3 from 10:52:00 UTC", "81.25%", "18.75%", true},
 	}, drawn.Wide.Terms)
-	require.Equal(t, []term{
+	require.Equal(t, []leaderSpan{
 		{"n2", "n2 from 10:16:00 UTC", "0.00%", "50.00%", false},
 		{"n3", "n3 from 10:52:00 UTC", "50.00%", "50.00%", true},
 	}, drawn.Narrow.Terms)

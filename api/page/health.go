@@ -10,12 +10,12 @@ var healthShapes = map[wire.HealthState]string{
 	wire.HealthStatePaused: "paused", wire.HealthStateWaiting: "wait", wire.HealthStateIdle: "off",
 }
 
-func healthStatus(state wire.HealthState) status {
+func healthStatus(state wire.HealthState) statusLabel {
 	shape, known := healthShapes[state]
 	if !known {
 		shape = "unknown"
 	}
-	return status{shape, state.Label()}
+	return statusLabel{shape, state.Label()}
 }
 
 // healthIndex has the health of pods by NAMESPACE/NAME, and of pools by their name, which has no
@@ -23,7 +23,7 @@ func healthStatus(state wire.HealthState) status {
 type healthIndex map[string]wire.Health
 
 // healthOf returns nothing to a visitor without sign-in, because problems are not public.
-func (v *visit) healthOf(f overview.Filter) healthIndex {
+func (v *viewRequest) healthOf(f overview.Filter) healthIndex {
 	if !v.SignedIn() {
 		return nil
 	}

@@ -32,7 +32,7 @@ type keyPage struct {
 	Timeline  activityList
 }
 
-func (v *visit) key() (any, error) {
+func (v *viewRequest) key() (any, error) {
 	pubkey, err := validator.ParsePublicKey(v.Param("open"))
 	if err != nil {
 		return nil, problem.BadField("open", "not a public key: expected 0x and %d hex digits", 2*fsm.PubkeyLength)
@@ -48,11 +48,11 @@ func (v *visit) key() (any, error) {
 	if err := v.describeKey(page); err != nil {
 		return nil, err
 	}
-	v.View.Title = "Key " + short(page.Row.Pubkey)
+	v.View.Title = "Key " + abbreviate(page.Row.Pubkey)
 	filter := overview.Filter{Key: k.GetPubkey()}
 	page.Health = v.healthOf(filter)[page.Row.Pubkey]
 	page.Grid = v.gridOf(filter)
-	page.Needs = v.needsOf(page.Health.Items)
+	page.Needs = v.attentionRowsOf(page.Health.Items)
 	own := fsm.KeyTarget(k.GetPubkey())
 	hasButton := slices.ContainsFunc(page.Needs.First, func(n attentionRow) bool { return n.Object == fsm.TargetName(own) })
 	page.MayResume = v.state.Pause(own) != nil && !hasButton && v.mayResume(fsm.TargetName(own))
@@ -63,14 +63,14 @@ func (v *visit) key() (any, error) {
 	return page, nil
 }
 
-// leaderPatience is how long the page of a key waits for the leader.
-const leaderPatience = time.Second
+// leaderTimeout is how long the page of a key waits for the leader.
+const leaderTimeout = time.Second
 
 // describeKey reads the key from the API. Only the leader follows the chain, so a follower with a beacon node asks it first.
-func (v *visit) describeKey(page *keyPage) error {
+func (v *viewRequest) describeKey(page *keyPage) error {
 	path := "/v1/keys/" + page.Row.Pubkey
 	if v.cfg.Validators.KeyDuties != nil && v.Cluster.Leader != v.Node {
-		ctx, cancel := context.WithTimeout(v.call.Context(), leaderPatience)
+		ctx, cancel := context.WithTimeout(v.call.Context(), leaderTimeout)
 		defer cancel()
 		err := v.call.InvokeContext(ctx, http.MethodGet, path, nil, &page.Key)
 		if err == nil && page.Key.Pubkey != "" {
@@ -82,7 +82,7 @@ func (v *visit) describeKey(page *keyPage) error {
 }
 
 // timelineOf gives callers who cannot read audit records only the events that Activity finds for them.
-func (v *visit) timelineOf(k *fsmpb.Key) activityList {
+func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	if v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k)
 	}

@@ -39,24 +39,24 @@ var keyStates = [...]struct {
 	fsmpb.KeyState_KEY_STATE_SHARED:     {"shared", wire.KeyStateShared},
 }
 
-// stateWord returns the word of `keysteward status` for a value of the parameter state. Released links and CSV files have the value
+// stateLabel returns the word of `keysteward status` for a value of the parameter state. Released links and CSV files have the value
 // "assigned".
-func stateWord(filter string) string {
+func stateLabel(filter string) string {
 	if filter == "assigned" {
 		return "Held"
 	}
-	return capital(filter)
+	return capitalize(filter)
 }
 
-func (v *visit) keyRow(k *fsmpb.Key) keyRow {
+func (v *viewRequest) keyRow(k *fsmpb.Key) keyRow {
 	pods := v.podsOf(k)
-	k = v.shown(k)
+	k = v.redactKey(k)
 	state := keyStates[k.GetState()]
 	row := keyRow{
 		Pubkey: httpserver.Hex(k.GetPubkey()), Pods: pods, Pool: v.poolLabel(fsm.PoolID(k)),
-		State:     stateWord(state.filter),
+		State:     stateLabel(state.filter),
 		Detail:    strings.TrimSuffix(conditions.RetiredReason(k)+": "+k.GetRetiredDetail(), ": "),
-		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
+		Validator: validatorStatus(k.GetValidatorStatus()), Balance: formatBillions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
 		Linked:    v.SignedIn(),
@@ -74,18 +74,18 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 
 // podsOf returns the names of the pods that a key is assigned to. If there are none, it returns the pod that held the key
 // before its quarantine, or the pod that has reserved it.
-func (v *visit) podsOf(k *fsmpb.Key) (names []string) {
+func (v *viewRequest) podsOf(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.PodsOf(k) {
 		names = append(names, p.FullName())
 	}
-	if name := owner(k); names == nil && name != "" {
+	if name := holderName(k); names == nil && name != "" {
 		return []string{name}
 	}
 	return names
 }
 
 // poolLabel returns the name of a pool, or "" for the default pool.
-func (v *visit) poolLabel(id uint32) string {
+func (v *viewRequest) poolLabel(id uint32) string {
 	if id == 0 {
 		return ""
 	}
@@ -99,7 +99,7 @@ func validatorStatus(name string) string {
 
 // signedEpoch returns the epoch of the key's last signed block or attestation, or -1 if there is none. It ignores entries
 // without a signing root, because those are low watermarks and not signatures.
-func (v *visit) signedEpoch(pubkey []byte) int64 {
+func (v *viewRequest) signedEpoch(pubkey []byte) int64 {
 	h := v.state.SigningHistory(pubkey)
 	epoch := int64(-1)
 	if a := h.GetAttestation(); len(a.GetSigningRoot()) > 0 {
@@ -113,17 +113,17 @@ func (v *visit) signedEpoch(pubkey []byte) int64 {
 	return epoch
 }
 
-func (v *visit) epochText(epoch int64) string {
+func (v *viewRequest) epochText(epoch int64) string {
 	chain := v.cfg.Validators.Chain
 	switch {
 	case epoch < 0:
 		return ""
 	case chain == nil:
-		return "Epoch " + number(epoch)
+		return "Epoch " + groupDigits(epoch)
 	}
 	present := int64(time.Since(chain.GenesisTime).Seconds()) / chain.SecondsPerSlot / chain.SlotsPerEpoch
 	if epoch >= present {
 		return "This epoch"
 	}
-	return count(present-epoch, "epoch ago", "epochs ago")
+	return countWithNoun(present-epoch, "epoch ago", "epochs ago")
 }

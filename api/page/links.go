@@ -9,13 +9,13 @@ import (
 )
 
 var (
-	wholeKey = regexp.MustCompile(`^0x[0-9a-fA-F]{96}$`)
-	wholePod = regexp.MustCompile(`^[^/\s]+/[^/\s]+$`)
+	pubkeyPattern  = regexp.MustCompile(`^0x[0-9a-fA-F]{96}$`)
+	podNamePattern = regexp.MustCompile(`^[^/\s]+/[^/\s]+$`)
 )
 
 // keyLink returns the address of a public key's page, or "" for a hash, an account or any other text.
 func keyLink(value string) string {
-	if !wholeKey.MatchString(value) {
+	if !pubkeyPattern.MatchString(value) {
 		return ""
 	}
 	return address.Key(value)
@@ -24,10 +24,10 @@ func keyLink(value string) string {
 // podLink returns the address of the pod that is the object of an item or event, or "" if the object is no pod. A logical
 // cloud's name looks the same, but is in another area.
 func podLink(area wire.Area, object string) string {
-	if t := fsm.ParseTarget(object); wholePod.MatchString(t.GetName()) {
+	if t := fsm.ParseTarget(object); podNamePattern.MatchString(t.GetName()) {
 		return address.OfTarget(t)
 	}
-	if area != wire.AreaKeys || !wholePod.MatchString(object) {
+	if area != wire.AreaKeys || !podNamePattern.MatchString(object) {
 		return ""
 	}
 	return address.Pod(object)

@@ -36,7 +36,7 @@ type ownCloudRow struct {
 // ownContext is a context as "keysteward kubeconfig get --merge" names it, quoted for a shell.
 type ownContext struct {
 	Name   string
-	Status status
+	Status statusLabel
 }
 
 func (s *Service) showOwnClouds(c *httpserver.Call) (httpserver.Answer, error) {
@@ -55,7 +55,7 @@ func newOwnCloudRow(v *fsm.View, own wire.OwnCloud) ownCloudRow {
 	if own.Inactive {
 		return row // The user's rights can still be those of another person.
 	}
-	row.Rights = grantsOf(v, v.Cloud(own.Project, own.Cloud)).to(cloudMember{Name: own.User})
+	row.Rights = grantsOf(v, v.Cloud(own.Project, own.Cloud)).memberWithRights(cloudMember{Name: own.User})
 	for _, reference := range own.References {
 		name := own.User + "@" + reference + "/" + own.Project + "/" + own.Cloud
 		row.Contexts = append(row.Contexts, ownContext{Name: shell.Join(name), Status: ownStatus(v, own, reference)})
@@ -64,18 +64,18 @@ func newOwnCloudRow(v *fsm.View, own wire.OwnCloud) ownCloudRow {
 }
 
 // ownStatus says whether a person can work in one cluster. Unlike the cloud's status, it ignores the certificates of other users.
-func ownStatus(v *fsm.View, own wire.OwnCloud, reference string) status {
+func ownStatus(v *fsm.View, own wire.OwnCloud, reference string) statusLabel {
 	main := v.Certificate(own.Project, own.Cloud, reference)
 	cluster := v.KubernetesCluster(main.GetProvider(), main.GetCluster())
 	switch {
 	case slices.Contains(own.Unavailable, reference):
-		return status{"bad", "Cluster unavailable"}
+		return statusLabel{"bad", "Cluster unavailable"}
 	case cluster.GetHealth().GetCode() != "":
-		return status{"warn", "Cluster has a problem"}
+		return statusLabel{"warn", "Cluster has a problem"}
 	case clouds.HasObjects(main):
-		return status{"", "Ready"}
+		return statusLabel{"", "Ready"}
 	case main.GetCode() != "":
-		return status{"warn", "Setup is delayed"}
+		return statusLabel{"warn", "Setup is delayed"}
 	}
-	return status{"wait", "Being set up"}
+	return statusLabel{"wait", "Being set up"}
 }

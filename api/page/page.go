@@ -47,7 +47,7 @@ type Service struct {
 // New creates the [Service].
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-const home = "/ui/overview"
+const homePath = "/ui/overview"
 
 // maxParameter limits each query parameter of a view, in bytes.
 const maxParameter = 8192
@@ -76,8 +76,8 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	routes := []httpserver.Route{
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
-		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
-		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
+		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.serveAssignments, viewParameters...),
+		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.serveAssignments, viewParameters...),
 		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, searchParameters...),
 		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...),
 		op(get, ownCloudsPath, people.WithSessions(), localState, s.showOwnClouds),
@@ -99,12 +99,12 @@ func (s *Service) Routes() []httpserver.Route {
 func redirectHome(c *httpserver.Call) (httpserver.Answer, error) {
 	to := "/assignments"
 	if validators.WantsHTML(c.Request()) {
-		to = home
+		to = homePath
 	}
 	return httpserver.Answer{Status: http.StatusFound, Header: http.Header{"Location": {to}, "Vary": {"Accept"}}}, nil
 }
 
-func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) serveAssignments(c *httpserver.Call) (httpserver.Answer, error) {
 	if validators.WantsHTML(c.Request()) {
 		return s.show(c, "assignments")
 	}
@@ -132,7 +132,7 @@ func staticFile(c *httpserver.Call) (httpserver.Answer, error) {
 	if !found {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such file")
 	}
-	a := send(c, http.StatusOK, f)
+	a := sendFile(c, http.StatusOK, f)
 	// The file may be cached only if the browser asked for this node's version. During an upgrade, a load balancer can pass the
 	// request to a node with other files.
 	if c.Request().URL.RawQuery == static.Version() {

@@ -32,7 +32,7 @@ type podPart struct {
 	Results resultTable
 }
 
-func (v *visit) pod() (any, error) {
+func (v *viewRequest) pod() (any, error) {
 	page := &podPage{FullName: v.Param("open")}
 	namespace, name, _ := strings.Cut(page.FullName, "/")
 	if namespace == "" || name == "" {
@@ -40,7 +40,7 @@ func (v *visit) pod() (any, error) {
 	}
 	v.View.Title = "Pod " + page.FullName
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}
-	pods := slices.DeleteFunc(s.visiblePods(), func(p pod) bool { return p.Pod.FullName() != page.FullName })
+	pods := slices.DeleteFunc(s.visiblePods(), func(p listedPod) bool { return p.Pod.FullName() != page.FullName })
 	v.addParts(page, s, pods)
 	v.addHealth(page, overview.Filter{Namespace: namespace, Pod: name})
 	for _, r := range v.SigningRefusals {
@@ -54,10 +54,10 @@ func (v *visit) pod() (any, error) {
 	return page, err
 }
 
-func (v *visit) addParts(page *podPage, s *search, pods []pod) {
+func (v *viewRequest) addParts(page *podPage, s *search, pods []listedPod) {
 	for _, p := range pods {
 		part := podPart{podRow: v.podRow(s, p, false)}
-		v.explain(&part.podRow, p)
+		v.describeHolding(&part.podRow, p)
 		v.showSigning(&part.podRow, p)
 		if p.holding.PoolPod != nil {
 			part.Shared = v.poolPod(p)
@@ -70,13 +70,13 @@ func (v *visit) addParts(page *podPage, s *search, pods []pod) {
 	}
 }
 
-func (v *visit) addHealth(page *podPage, f overview.Filter) {
+func (v *viewRequest) addHealth(page *podPage, f overview.Filter) {
 	health, found := v.healthOf(f)[page.FullName]
 	if !found { // Such a pod can still be paused, or ask for signatures.
 		items := v.cfg.Overview.AttentionOf(v.call.Caller, page.FullName, "pod "+page.FullName).Items
 		health.Items = slices.DeleteFunc(items, func(it wire.AttentionItem) bool { return it.Area == wire.AreaClouds })
 	}
 	page.Health = health
-	page.Needs = v.needsOf(health.Items)
+	page.Needs = v.attentionRowsOf(health.Items)
 	page.Grid = v.gridOf(f)
 }

@@ -17,7 +17,7 @@ import (
 
 type podRow struct {
 	// Group has the totals of a namespace. It is set only in the table row of the namespace's first pod.
-	Group                                   *group
+	Group                                   *namespaceTotals
 	Name, FullName, UID, Node, Pool, Toggle string
 	// State is that of the allocation, such as "Held". Health is zero for a visitor without sign-in.
 	State                              string
@@ -35,7 +35,7 @@ type podRow struct {
 	MayPause                bool
 }
 
-func (v *visit) podRow(s *search, p pod, open bool) podRow {
+func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	h := p.holding
 	row := podRow{
 		Name: p.GetName(), FullName: p.Pod.FullName(), UID: p.GetUid(), Node: h.Node, State: v.podState(p), Open: open,
@@ -49,34 +49,34 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	var balance uint64
 	epoch := int64(-1)
 	statuses := make(map[string]int)
-	all := s.namesPod(p)
+	all := s.matchesPod(p)
 	for _, pubkey := range h.Keys {
-		k := v.shown(v.state.Key(pubkey))
+		k := v.redactKey(v.state.Key(pubkey))
 		balance += k.GetEffectiveBalanceGwei()
 		statuses[k.GetValidatorStatus()]++
 		if h.Remote {
 			epoch = max(epoch, v.signedEpoch(pubkey))
 		}
-		if open && len(row.Keys) < pageRows && (all || s.namesKey(k)) {
+		if open && len(row.Keys) < pageRows && (all || s.matchesKey(k)) {
 			row.Keys = append(row.Keys, v.keyRow(k))
 		}
 	}
 	row.Validators = validatorCounts(statuses)
-	row.Balance = billions(balance)
+	row.Balance = formatBillions(balance)
 	// The history of a shared key does not say who asked. If this pod does not work, the last signature is another pod's.
 	if h.PoolPod == nil || v.poolPod(p).Working {
 		row.Signed = v.epochText(epoch)
 	}
 	if open {
 		row.More = len(h.Keys) - len(row.Keys)
-		v.explain(&row, p)
+		v.describeHolding(&row, p)
 	}
 	return row
 }
 
 // poolPod returns a pod of a shared pool as the view Pools has it. For a caller who does not see the pool, it uses the
 // replicated state, which notices later that a pod no longer works.
-func (v *visit) poolPod(p pod) wire.PoolPod {
+func (v *viewRequest) poolPod(p listedPod) wire.PoolPod {
 	for _, pool := range v.Keys.Pools {
 		for _, listed := range pool.Pods {
 			if listed.Namespace == p.GetNamespace() && listed.Pod == p.GetName() && listed.PodUID == p.GetUid() {
@@ -89,11 +89,11 @@ func (v *visit) poolPod(p pod) wire.PoolPod {
 	return wire.PoolPod{State: state, Working: state != "silent" && stored.GetWork() == fsmpb.PoolPod_WORK_WORKING}
 }
 
-func (v *visit) podState(p pod) string {
+func (v *viewRequest) podState(p listedPod) string {
 	switch {
 	case p.holding.PoolPod != nil:
-		return capital(v.poolPod(p).State)
-	case p.is("quarantined"):
+		return capitalize(v.poolPod(p).State)
+	case p.hasState("quarantined"):
 		return "Quarantined"
 	case p.request != nil:
 		return "Waits for keys"
@@ -103,7 +103,7 @@ func (v *visit) podState(p pod) string {
 	return "Held"
 }
 
-func (v *visit) explain(row *podRow, p pod) {
+func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	a := p.holding.Allocation
 	switch {
 	case p.holding.PoolPod != nil:
@@ -111,7 +111,7 @@ func (v *visit) explain(row *podRow, p pod) {
 			"The keys of a failed pod, which is paused or does not attest, are given to others as well."
 		return
 	case a == nil:
-	case p.is("quarantined"):
+	case p.hasState("quarantined"):
 		row.Holding = "Quarantined until " + validators.RestsUntil(v.state.Meta(), a) + "."
 	case a.GetRemote():
 		row.Holding = "The cluster signs for this pod."
@@ -126,7 +126,7 @@ func (v *visit) explain(row *podRow, p pod) {
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
 		w := validators.PendingOf(v.state, p.request)
-		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s", count(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
+		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s", countWithNoun(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
 		row.MayWithdraw = v.May("withdraw")
 	}
 }
@@ -134,8 +134,8 @@ func (v *visit) explain(row *podRow, p pod) {
 func validatorCounts(statuses map[string]int) string {
 	var counts []string
 	for _, name := range slices.Sorted(maps.Keys(statuses)) {
-		word := validatorStatus(name)
-		counts = append(counts, count(statuses[name], cmp.Or(word, "key"), cmp.Or(word, "keys")))
+		label := validatorStatus(name)
+		counts = append(counts, countWithNoun(statuses[name], cmp.Or(label, "key"), cmp.Or(label, "keys")))
 	}
 	return strings.Join(counts, ", ")
 }

@@ -49,7 +49,7 @@ type keyCount struct {
 	Count       int64
 }
 
-func (v *visit) pools() (any, error) {
+func (v *viewRequest) pools() (any, error) {
 	all := v.Keys.Pools
 	if all == nil && !v.Limited() {
 		all = []wire.Pool{{Name: fsm.DefaultPool, Keys: v.Keys.Counts}}
@@ -84,7 +84,7 @@ func (v *visit) pools() (any, error) {
 	return list, nil
 }
 
-func (v *visit) poolSection(p wire.Pool, holders int, health healthIndex) poolSection {
+func (v *viewRequest) poolSection(p wire.Pool, holders int, health healthIndex) poolSection {
 	s := poolSection{
 		Pool: p, PodCount: holders + len(p.Pods), MorePods: max(0, len(p.Pods)-poolRows),
 		Health: health[p.Name], Grid: v.gridOf(overview.Filter{Pool: p.Name}), health: health,
@@ -101,7 +101,7 @@ func (v *visit) poolSection(p wire.Pool, holders int, health healthIndex) poolSe
 	for _, state := range keyStates {
 		if n := p.Keys[string(state.inAPI)]; n > 0 {
 			link := "/assignments?" + url.Values{"by": {"key"}, "pool": {p.Name}, "state": {state.filter}}.Encode()
-			s.States = append(s.States, keyCount{stateWord(state.filter), link, n})
+			s.States = append(s.States, keyCount{stateLabel(state.filter), link, n})
 			s.Total += n
 		}
 	}

@@ -14,25 +14,25 @@ type resultColumn struct {
 
 var resultColumns = []resultColumn{
 	{"Keys in use", "", keysInUse},
-	{"Sole keys", "Keys that no other pod serves as well", func(r *wire.PodResults) string { return number(r.SoleKeys) }},
-	{"Blocks asked", "", func(r *wire.PodResults) string { return partOf(r.BlocksAsked, r.BlocksDue) }},
-	{"Landed", "", func(r *wire.PodResults) string { return partOf(r.BlocksLanded, r.BlocksSigned) }},
-	{"Sync asked", "", func(r *wire.PodResults) string { return partOf(r.SyncAsked, r.SyncDue) }},
-	{"Right votes", "", func(r *wire.PodResults) string { return partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes) }},
+	{"Sole keys", "Keys that no other pod serves as well", func(r *wire.PodResults) string { return groupDigits(r.SoleKeys) }},
+	{"Blocks asked", "", func(r *wire.PodResults) string { return formatPartOf(r.BlocksAsked, r.BlocksDue) }},
+	{"Landed", "", func(r *wire.PodResults) string { return formatPartOf(r.BlocksLanded, r.BlocksSigned) }},
+	{"Sync asked", "", func(r *wire.PodResults) string { return formatPartOf(r.SyncAsked, r.SyncDue) }},
+	{"Right votes", "", func(r *wire.PodResults) string { return formatPartOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes) }},
 }
 
 func keysInUse(r *wire.PodResults) string {
 	if r.KeysInUse == nil {
 		return ""
 	}
-	return number(*r.KeysInUse)
+	return groupDigits(*r.KeysInUse)
 }
 
-func partOf(part, all int64) string {
+func formatPartOf(part, all int64) string {
 	if all == 0 {
 		return ""
 	}
-	return number(part) + " of " + number(all)
+	return groupDigits(part) + " of " + groupDigits(all)
 }
 
 // Of returns the column's cell for a pod.

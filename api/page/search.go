@@ -19,9 +19,9 @@ import (
 
 // search selects pods and keys by the parameters q, ns, pool and state.
 type search struct {
-	state                         *fsm.View
-	call                          *httpserver.Call
-	text, namespace, pool, status string
+	state                              *fsm.View
+	call                               *httpserver.Call
+	text, namespace, pool, stateFilter string
 	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is not such a prefix.
 	digits []byte
 	// index is the search text as a validator index. It is -1 if the text is not used as an index.
@@ -30,9 +30,9 @@ type search struct {
 	silent map[string]bool
 }
 
-// keyStart matches the start of a public key. Without 0x it requires eight digits, because a shorter text is more likely
+// pubkeyPrefixPattern matches the start of a public key. Without 0x it requires eight digits, because a shorter text is more likely
 // part of a name or a validator index.
-var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
+var pubkeyPrefixPattern = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
 // silentFilter is the value of the parameter state for the keys that the overview counts as without an attestation.
 const silentFilter = "silent"
@@ -52,9 +52,9 @@ func refuseEmptyFilters(c *httpserver.Call, names []string) error {
 func (s *Service) newSearch(c *httpserver.Call) *search {
 	wanted := &search{
 		state: c.View, call: c, pool: c.Query.Get("pool"), index: -1,
-		text: strings.ToLower(strings.TrimSpace(c.Query.Get("q"))), namespace: c.Query.Get("ns"), status: c.Query.Get("state"),
+		text: strings.ToLower(strings.TrimSpace(c.Query.Get("q"))), namespace: c.Query.Get("ns"), stateFilter: c.Query.Get("state"),
 	}
-	if m := keyStart.FindStringSubmatch(wanted.text); m != nil {
+	if m := pubkeyPrefixPattern.FindStringSubmatch(wanted.text); m != nil {
 		wanted.digits = []byte(m[1] + m[2])
 	}
 	if c.Caller.Role == "" { // Anonymous callers learn nothing about validators.
@@ -63,16 +63,16 @@ func (s *Service) newSearch(c *httpserver.Call) *search {
 	if n, err := strconv.ParseUint(strings.TrimPrefix(wanted.text, "index:"), 10, 63); err == nil {
 		wanted.index = httpserver.Int(n)
 	}
-	if wanted.status == silentFilter {
+	if wanted.stateFilter == silentFilter {
 		wanted.silent = s.cfg.Overview.SilentKeys()
 	}
 	return wanted
 }
 
-func (v *visit) search() *search { return v.newSearch(v.call) }
+func (v *viewRequest) search() *search { return v.newSearch(v.call) }
 
-// pod is a pod that has keys, a pending request, or both.
-type pod struct {
+// listedPod is a pod that has keys, a pending request, or both.
+type listedPod struct {
 	*fsmpb.Pod
 
 	// holding describes the pod's keys. It is zero if the pod has only a pending request.
@@ -81,7 +81,7 @@ type pod struct {
 }
 
 // compare orders pods by namespace and name. A trailing number is compared by value, so web-2 comes before web-10.
-func (p pod) compare(q pod) int {
+func (p listedPod) compare(q listedPod) int {
 	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
 		return order
 	}
@@ -97,9 +97,9 @@ func withoutOrdinal(name string) string {
 	return name
 }
 
-func (p pod) pool() uint32 { return cmp.Or(p.holding.Pool, p.request.GetPool()) }
+func (p listedPod) pool() uint32 { return cmp.Or(p.holding.Pool, p.request.GetPool()) }
 
-func (p pod) is(state string) bool {
+func (p listedPod) hasState(state string) bool {
 	switch state {
 	case "assigned":
 		return p.holding.Serves() && p.holding.PoolPod == nil
@@ -114,26 +114,26 @@ func (p pod) is(state string) bool {
 }
 
 // visiblePods returns the pods that the caller sees, sorted by namespace and name.
-func (s *search) visiblePods() []pod {
-	var all []pod
+func (s *search) visiblePods() []listedPod {
+	var all []listedPod
 	for h := range s.call.Shares().Holdings(s.state) {
-		all = append(all, pod{Pod: h.Pod, holding: h})
+		all = append(all, listedPod{Pod: h.Pod, holding: h})
 	}
-	slices.SortFunc(all, pod.compare)
+	slices.SortFunc(all, listedPod.compare)
 	holders := len(all)
 	for r := range s.state.Requests() {
 		if s.call.Caller.Role == "" { // Anonymous callers see no pending requests.
 			break
 		}
-		waiting := pod{Pod: r.GetPod(), request: r}
-		if i, found := slices.BinarySearchFunc(all[:holders], waiting, pod.compare); found {
+		waiting := listedPod{Pod: r.GetPod(), request: r}
+		if i, found := slices.BinarySearchFunc(all[:holders], waiting, listedPod.compare); found {
 			all[i].request = r
 		} else {
 			all = append(all, waiting)
 		}
 	}
-	slices.SortFunc(all, pod.compare)
-	return slices.DeleteFunc(all, func(p pod) bool { return !s.call.Caller.Sees(p.GetNamespace(), p.GetName()) })
+	slices.SortFunc(all, listedPod.compare)
+	return slices.DeleteFunc(all, func(p listedPod) bool { return !s.call.Caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
 func (s *search) inNamespace(namespace string) bool {
@@ -142,30 +142,30 @@ func (s *search) inNamespace(namespace string) bool {
 
 func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.state.PoolName(id) }
 
-func (s *search) namesPod(p pod) bool {
+func (s *search) matchesPod(p listedPod) bool {
 	return s.text == "" || strings.Contains(p.Pod.FullName(), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
 		strings.Contains(strings.ToLower(p.holding.Node), s.text)
 }
 
-func (s *search) startsKey(pubkey []byte) bool {
+func (s *search) matchesKeyPrefix(pubkey []byte) bool {
 	var digits [2 * fsm.PubkeyLength]byte
 	return len(s.digits) > 0 && bytes.HasPrefix(hex.AppendEncode(digits[:0], pubkey[:min(len(pubkey), len(s.digits)/2+1)]), s.digits)
 }
 
-func (s *search) namesKey(k *fsmpb.Key) bool {
+func (s *search) matchesKey(k *fsmpb.Key) bool {
 	namesIndex := s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != ""
-	return namesIndex || s.startsKey(k.GetPubkey())
+	return namesIndex || s.matchesKeyPrefix(k.GetPubkey())
 }
 
-// namedKeys returns the keys whose public key or validator index matches the search. Only a search for an index scans all
+// matchingKeys returns the keys whose public key or validator index matches the search. Only a search for an index scans all
 // keys.
-func (s *search) namedKeys() (named []*fsmpb.Key) {
+func (s *search) matchingKeys() (named []*fsmpb.Key) {
 	var from []byte
 	if s.index < 0 {
 		from, _ = hex.DecodeString(string(s.digits) + strings.Repeat("0", len(s.digits)%2))
 	}
 	for k := range s.state.Keys(from) {
-		if s.namesKey(k) {
+		if s.matchesKey(k) {
 			named = append(named, k)
 		} else if s.index < 0 {
 			break
@@ -174,8 +174,8 @@ func (s *search) namedKeys() (named []*fsmpb.Key) {
 	return named
 }
 
-// owner returns the name of the pod that holds or has reserved a key, or "" if there is no such pod.
-func owner(k *fsmpb.Key) string {
+// holderName returns the name of the pod that holds or has reserved a key, or "" if there is no such pod.
+func holderName(k *fsmpb.Key) string {
 	if h := k.GetHolder(); h != nil {
 		return h.FullName()
 	}
@@ -183,17 +183,17 @@ func owner(k *fsmpb.Key) string {
 }
 
 // pods returns the visible pods that match the search.
-func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
+func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
 	owners := make(map[string]bool)
 	for _, k := range named {
-		owners[owner(k)] = true
+		owners[holderName(k)] = true
 		for _, p := range s.call.PodsOf(k) {
 			owners[p.FullName()] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(visible), func(p pod) bool {
-		passesFilters := s.inNamespace(p.GetNamespace()) && s.inPool(p.pool()) && p.is(s.status)
-		matchesText := s.namesPod(p) || owners[p.Pod.FullName()]
+	return slices.DeleteFunc(slices.Clone(visible), func(p listedPod) bool {
+		passesFilters := s.inNamespace(p.GetNamespace()) && s.inPool(p.pool()) && p.hasState(s.stateFilter)
+		matchesText := s.matchesPod(p) || owners[p.Pod.FullName()]
 		return !passesFilters || !matchesText
 	})
 }
@@ -201,12 +201,12 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 // holdings selects the pods that match with all their keys, and other pods with only their matching keys.
 func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] {
 	named := make(map[string]bool)
-	for _, k := range s.namedKeys() {
+	for _, k := range s.matchingKeys() {
 		named[string(k.GetPubkey())] = true
 	}
 	return func(yield func(shares.Holding) bool) {
 		for h := range all {
-			matches := s.namesPod(pod{Pod: h.Pod, holding: h})
+			matches := s.matchesPod(listedPod{Pod: h.Pod, holding: h})
 			if !matches {
 				h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(pubkey []byte) bool { return !named[string(pubkey)] })
 				matches = len(h.Keys) > 0
@@ -219,14 +219,14 @@ func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding]
 }
 
 // keys iterates over the matching keys in the order of their public keys, starting at from.
-func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+func (s *search) keys(visible []listedPod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
 	candidates := s.state.Keys(from)
 	if s.text != "" || s.namespace != "" {
 		candidates = s.keysOf(visible, named, from)
 	}
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range candidates {
-			hasStatus := s.status == "" || s.status == keyStates[k.GetState()].filter || s.silent[string(k.GetPubkey())]
+			hasStatus := s.stateFilter == "" || s.stateFilter == keyStates[k.GetState()].filter || s.silent[string(k.GetPubkey())]
 			if hasStatus && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
 				return
 			}
@@ -240,7 +240,7 @@ func (s *search) sees(k *fsmpb.Key) bool {
 }
 
 // keysOf iterates over the keys that match the search text, and over the keys of the pods that match it.
-func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
+func (s *search) keysOf(visible []listedPod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
 	// The keys are split into buckets by their first byte, so that only the buckets needed for the current page have to be
 	// sorted.
 	var buckets [256][][]byte
@@ -252,14 +252,14 @@ func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq
 		}
 	}
 	for _, k := range named {
-		namespace, _, _ := strings.Cut(owner(k), "/")
+		namespace, _, _ := strings.Cut(holderName(k), "/")
 		add(namespace, k.GetPubkey())
 		for _, p := range s.call.PodsOf(k) {
 			add(p.GetNamespace(), k.GetPubkey())
 		}
 	}
 	for _, p := range visible {
-		if s.namesPod(p) {
+		if s.matchesPod(p) {
 			add(p.GetNamespace(), p.holding.Keys...)
 			add(p.GetNamespace(), p.request.GetReserved()...)
 		}

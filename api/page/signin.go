@@ -41,15 +41,15 @@ func (s *Service) showSignIn(c *httpserver.Call) (httpserver.Answer, error) {
 
 // signInFailure returns the text for the parameter `error`, or "" for an unknown code.
 func (s *Service) signInFailure(code, account string) string {
-	yours := strings.TrimSpace("Your account " + account)
+	accountText := strings.TrimSpace("Your account " + account)
 	contact := cmp.Or(s.cfg.OIDC.Contact, "an admin")
 	ask := "Ask " + contact + "."
 	return map[string]string{
 		"ended":            "Your session has ended. Sign in to continue where you were.",
 		"oidc-unavailable": "This cluster cannot use its identity provider. The fault is not in your account. " + ask,
 		"oidc-failed":      "The identity provider did not confirm your identity. If that happens again, ask " + contact + ".",
-		"oidc-suspended":   yours + " is suspended in this cluster. " + ask,
-		"oidc-no-role":     yours + " has no role in this cluster. " + ask,
+		"oidc-suspended":   accountText + " is suspended in this cluster. " + ask,
+		"oidc-no-role":     accountText + " has no role in this cluster. " + ask,
 	}[code]
 }
 
@@ -94,5 +94,5 @@ func localAddress(next string) string {
 	if pageAddress.MatchString(next) {
 		return next
 	}
-	return home
+	return homePath
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // showSigning adds to a pod's table row its duties on the chain, and whether it can be paused.
-func (v *visit) showSigning(row *podRow, p pod) {
+func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 	if !v.SignedIn() || !p.holding.Serves() {
 		return
 	}
@@ -19,7 +19,7 @@ func (v *visit) showSigning(row *podRow, p pod) {
 			continue
 		}
 		row.Duties += fmt.Sprintf("Epoch %d on the chain: %d of %s. ", d.Epoch, g.Counts.Attested,
-			count(g.Counts.Attested+g.Counts.MissedAttestations, "attestation", "attestations"))
+			countWithNoun(g.Counts.Attested+g.Counts.MissedAttestations, "attestation", "attestations"))
 	}
 	for _, next := range d.Upcoming {
 		if next.Namespace == p.GetNamespace() && next.Pod == p.GetName() {
@@ -40,7 +40,7 @@ func (v *visit) showSigning(row *podRow, p pod) {
 	}
 }
 
-func (v *visit) mayPauseKey(k *fsmpb.Key) bool {
+func (v *viewRequest) mayPauseKey(k *fsmpb.Key) bool {
 	stopped := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || fsm.IsContradicted(k) || v.state.PauseOf(k.GetHolder(), k) != nil
 	return !stopped && v.state.IsWithSigner(k) && v.May("pause") && v.call.Caller.HasPool(v.state.PoolOf(k))
 }

@@ -20,7 +20,7 @@ type suspendedRow struct {
 }
 
 // suspendedPeople returns nothing for a caller with limits, who cannot read /v1/suspensions either.
-func (v *visit) suspendedPeople(text string) (list suspendedList) {
+func (v *viewRequest) suspendedPeople(text string) (list suspendedList) {
 	if v.Limited() {
 		return list
 	}
@@ -31,7 +31,7 @@ func (v *visit) suspendedPeople(text string) (list suspendedList) {
 			person += " (subject " + found + ")"
 		}
 		switch {
-		case text != "" && !finds(text, s.GetEmail()+s.GetSubject()+" "+found):
+		case text != "" && !matchesSearch(text, s.GetEmail()+s.GetSubject()+" "+found):
 		case len(list.Rows) == cloudRows:
 			list.More++
 		default:

@@ -30,7 +30,7 @@ func TestActivityFoldsProgressButNotTrouble(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.RaiseFeatureLevel()
-	h.held("web", "u-1", 2)
+	h.assignKeys("web", "u-1", 2)
 	for _, pod := range []string{"a", "b"} {
 		h.recordPoolPod(pod, "ready")
 		h.recordPoolPod(pod, "ready and attesting")
@@ -74,17 +74,17 @@ func TestEventListFiltersAndKeepsLimits(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := h.reusedKey()
-	viewer := bearing(h.tokens[access.RoleViewer])
+	viewer := withBearer(h.tokens[access.RoleViewer])
 	require.Equal(t, []string{"default/unrelated asked for 1 key", "default/unrelated got 1 key"},
 		h.summaries("?namespace=default&pod=unrelated", viewer)[:2])
 	require.Empty(t, h.summaries("?namespace=default&pod=un", viewer))
 	require.Equal(t, []string{"The keystores of 1 key were downloaded for default/present"}, h.summaries("?limit=1", viewer))
 
-	require.Contains(t, h.summaries("?key="+key, bearing(h.tokens[access.RoleAdmin])), "default/former got 1 key")
+	require.Contains(t, h.summaries("?key="+key, withBearer(h.tokens[access.RoleAdmin])), "default/former got 1 key")
 	require.NotEmpty(t, h.summaries("?key="+key, viewer))
 	require.NotContains(t, strings.Join(h.summaries("?key="+key, viewer), " "), "former")
 
-	stranger := h.limited(access.RoleAdmin, []string{"other"}, nil)
+	stranger := h.limitedToken(access.RoleAdmin, []string{"other"}, nil)
 	require.Empty(t, h.summaries("?namespace=default", stranger))
 	require.Empty(t, h.summaries("?key="+key, stranger))
 	for _, query := range []string{"pod=a", "key=", "key=0x12", "namespace=a&key=" + key, "limit=0", "limit=1001", "limit=x"} {

@@ -64,13 +64,13 @@ var alarmScenarios = map[string]struct {
 	"a registration has another address": {"fee-recipient", func(w *alarmWorld) {
 		w.refuse("fee-recipient", 0)
 		w.correctRefusal()
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"a restarted client registers before its proxy has set the address": {"", func(w *alarmWorld) {
 		refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: "fee-recipient", First: time.Now(), Last: time.Now()}
 		w.chain.change(func() { w.ofSigner.Refusals = []wire.SigningRefusals{refusal} })
-		w.pass(2 * simSlot)
-		w.needs("")
+		w.advance(2 * simSlot)
+		w.requireAttention("")
 		w.correctRefusal()
 	}},
 	"a relay pays from its own account": {"", func(w *alarmWorld) {
@@ -129,7 +129,7 @@ var alarmScenarios = map[string]struct {
 		w.proposes = true
 		w.run(3)
 		require.Contains(w, w.First("block-missed").Text, "No validator client asked")
-		items := w.needs("block-missed") // A block has ended the streak.
+		items := w.requireAttention("block-missed") // A block has ended the streak.
 		require.Len(w, items, 1)
 		require.Contains(w, items[0].Title, "missed 2 blocks")
 		require.NotContains(w, w.overviewPage(), "100 %")
@@ -138,18 +138,18 @@ var alarmScenarios = map[string]struct {
 		w.chain.change(func() { w.ofSigner.Outdated = []signer.OutdatedPod{{Namespace: "ns", Pod: "a", UID: "a"}} })
 		w.run(1)
 		w.setPod(w.pod, fsmpb.PoolPod_STATE_UNSPECIFIED)
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"one of two clients misses a fork": {"client-outdated", func(w *alarmWorld) {
 		w.join("b")
 		w.chain.change(func() { w.ofSigner.Outdated = []signer.OutdatedPod{{Namespace: "ns", Pod: "a", UID: "a"}} })
 		w.refuse("fork-version", 0)
-		items := w.needs("client-outdated")
+		items := w.requireAttention("client-outdated")
 		require.Len(w, items, 1)
 		require.Equal(w, "ns/a has missed a fork", items[0].Title)
 		w.chain.change(func() { w.ofSigner.Outdated = nil })
 		w.run(3)
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"requests come late after an outage, and later all the time": {"", func(w *alarmWorld) {
 		w.refuse("late-request", simSlot)
@@ -197,7 +197,7 @@ var alarmScenarios = map[string]struct {
 		w.refuseNext(true, "fee-recipient")
 		w.during(&w.block.withheld, true)
 		require.Contains(w, w.First("payload-lost").Text, "refused to sign it: fee-recipient")
-		require.Len(w, w.needs("payload-lost"), 1)
+		require.Len(w, w.requireAttention("payload-lost"), 1)
 	}},
 	"a known fork is near and an unknown one is far": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
@@ -221,7 +221,7 @@ var alarmScenarios = map[string]struct {
 		w.requireForkCause("an earlier date.*: 127.0.0.1")
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.run(1)
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"Gloas is postponed": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(20))
@@ -236,7 +236,7 @@ var alarmScenarios = map[string]struct {
 		w.noteClient(signer.ClientNote{NeedsBuilders: true})
 		w.requireForkCause("Pools that register .*: main")
 		w.noteClient(signer.ClientNote{})
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"an empty list of builders, a cap of 0 and what is unchecked are only noted": {"", func(w *alarmWorld) {
 		require.Empty(w, w.overview().Notes)
@@ -257,10 +257,10 @@ var alarmScenarios = map[string]struct {
 			w.requireForkCause("no date for the fork.*: ns/a")
 		}
 		w.noteClient(signer.ClientNote{GloasEpoch: &epoch})
-		w.needs("")
+		w.requireAttention("")
 		require.NotContains(w, w.overviewPage(), "unchecked: ns/a")
 		w.noteClient(signer.ClientNote{ScheduleUnread: true})
-		w.needs("")
+		w.requireAttention("")
 		require.Contains(w, w.overviewPage(), "unchecked: ns/a")
 	}},
 	"a gas limit overrides the schedule": {"", func(w *alarmWorld) {
@@ -272,7 +272,7 @@ var alarmScenarios = map[string]struct {
 		w.run(1)
 		w.requireForkCause("overrides the network's 200000000: main")
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 0 })
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"a client refuses its builders": {"", func(w *alarmWorld) {
 		w.noteClient(signer.ClientNote{BuildersError: "the cap is too high"})
@@ -287,7 +287,7 @@ var alarmScenarios = map[string]struct {
 		require.Equal(w, "ns/a", w.First("setting-refused").Object)
 		require.Contains(w, w.First("setting-refused").Text, "set the gas limit: no builder")
 		w.noteClient(signer.ClientNote{})
-		w.needs("")
+		w.requireAttention("")
 	}},
 	"an unknown fork shortens the slots": {"fork-unknown slot-length", func(w *alarmWorld) {
 		w.configure("ZETA_FORK_EPOCH", epochInDays(13))
@@ -305,7 +305,7 @@ var alarmScenarios = map[string]struct {
 	"the chain does not finalize": {"chain-not-finalizing", func(w *alarmWorld) {
 		w.finalizes = false
 		w.run(4)
-		w.needs("")
+		w.requireAttention("")
 		w.run(1)
 	}},
 }
@@ -313,7 +313,7 @@ var alarmScenarios = map[string]struct {
 func epochInDays(days uint64) string { return decimalOf(days * uint64(24*time.Hour/simEpoch)) }
 
 func (w *alarmWorld) overviewPage() string {
-	return w.pageText("/ui/overview", bearing(w.tokens[access.RoleOperator]))
+	return w.pageText("/ui/overview", withBearer(w.tokens[access.RoleOperator]))
 }
 
 // refuse reports that the signer has refused requests of pod a for some time, until now.
@@ -333,7 +333,7 @@ func (w *alarmWorld) correctRefusal() {
 
 // requireForkCause requires one item, whose text has this cause and no other.
 func (w *alarmWorld) requireForkCause(pattern string) {
-	items := w.needs("fork-unprepared")
+	items := w.requireAttention("fork-unprepared")
 	require.Len(w, items, 1)
 	require.Regexp(w, `UTC\. [^.]*`+pattern+`[^ ]* Not checked: `, items[0].Text)
 }
@@ -389,7 +389,7 @@ func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
 		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected}, read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
 		require.Equal(w, wire.QueueFigures{Keys: 1, Length: 83, LastExpected: expected}, w.overview().Deposits.Queue)
 		require.Contains(w, w.overviewPage(), "1 key waits in the chain")
-		require.Zero(w, w.overview(w.limited(access.RoleViewer, []string{"other"}, nil)).Deposits.Queue)
+		require.Zero(w, w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil)).Deposits.Queue)
 		w.chain.change(func() { w.chain.Deposits = nil })
 		w.run(1)
 		require.Zero(w, w.overview().Deposits.Queue)

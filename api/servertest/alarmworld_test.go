@@ -82,7 +82,7 @@ func newImportingWorld(h *harness) *alarmWorld {
 		c.Validators.Queued = func(key []byte) (beacon.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
 	})
 	h.collectReports()
-	h.pass(time.Millisecond) // The steps of a slot must not race with the watcher's timers.
+	h.advance(time.Millisecond) // The steps of a slot must not race with the watcher's timers.
 	w.setAddress(poolAddress)
 	w.join("a")
 	w.run(2)
@@ -202,7 +202,7 @@ func (w *alarmWorld) refuseNext(payload bool, reason string) {
 // run lets epochs pass. It ends in an epoch's first slot, before our proposal.
 func (w *alarmWorld) run(epochs int) {
 	for range epochs * simSlots {
-		w.pass(simSlot)
+		w.advance(simSlot)
 		w.slot++
 		w.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}))
 		w.chain.change(w.doDuties)

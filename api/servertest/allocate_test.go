@@ -78,8 +78,8 @@ func counts(p wire.PendingAllocation) []int {
 func TestPendingCountsIncludeHeldKeys(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 2)
-	h.held("spare", "uid-s", 1)
+	h.assignKeys("web-0", "uid-1", 2)
+	h.assignKeys("spare", "uid-s", 1)
 	require.Equal(t, http.StatusNoContent, h.release("default", "spare", h.fence("spare"), "").Code)
 
 	p := read[wire.PendingAllocation](t, h.allocate("web-0", "uid-1", 4, ""))
@@ -130,7 +130,7 @@ func TestReasonsUseSingularAndPlural(t *testing.T) {
 func TestNewUIDWaitsForOldUID(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
-	first := h.held("web-0", "uid-1", 2)
+	first := h.assignKeys("web-0", "uid-1", 2)
 
 	w := h.allocate("web-0", "uid-2", 2, "")
 	require.Equal(t, http.StatusAccepted, w.Code)
@@ -154,7 +154,7 @@ func TestNewUIDWaitsForOldUID(t *testing.T) {
 func TestHolderKeepsKeysWhileNewUIDWaits(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 2)
+	h.assignKeys("web-0", "uid-1", 2)
 	h.allocate("web-0", "uid-2", 2, "")
 	require.Equal(t, http.StatusOK, h.allocate("web-0", "uid-1", 2, "").Code, "it still holds them")
 	_, recipient := newRecipient(t, wire.KEMX25519)
@@ -247,7 +247,7 @@ func TestLeadershipLostWhileProposing(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.node.onPropose = func(func() (any, error)) (any, error) {
-		h.node.follow("node-b", "https://b.example:7400")
+		h.node.becomeFollower("node-b", "https://b.example:7400")
 		return nil, node.ErrNotLeader
 	}
 	w := h.allocate("web-0", "u", 1, "?wait=1s")

@@ -28,7 +28,7 @@ func (h *harness) audit(query string) wire.AuditPage {
 func TestAuditChainVerifiesFromAnswers(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "u-0", 2)
+	h.assignKeys("web-0", "u-0", 2)
 	var list []wire.AuditRecord
 	for from, more := int64(0), true; more; more = from != 0 {
 		page := h.audit("?limit=3&from=" + strconv.FormatInt(from, 10))
@@ -56,8 +56,8 @@ func TestAuditChainVerifiesFromAnswers(t *testing.T) {
 func TestAuditFilters(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "u-0", 1)
-	h.held("web-1", "u-1", 1)
+	h.assignKeys("web-0", "u-0", 1)
+	h.assignKeys("web-1", "u-1", 1)
 	all := h.audit("").Records
 	for query, fits := range map[string]func(wire.AuditRecord) bool{
 		"?action=allocation.grant": func(r wire.AuditRecord) bool { return r.Action == "allocation.grant" },
@@ -92,7 +92,7 @@ func TestAuditFilters(t *testing.T) {
 func TestAuditRecordIsCommittedBeforeDisclosure(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "u-0", 2)
+	h.assignKeys("web-0", "u-0", 2)
 	_, recipient, err := wire.NewRecipient(wire.KEMX25519)
 	require.NoError(t, err)
 	disclosed := func() int { return len(h.audit("?action=key.disclose").Records) }
@@ -122,7 +122,7 @@ func TestAuditRecordIsCommittedBeforeDisclosure(t *testing.T) {
 func TestRejectedChangesAreRecorded(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "u-0", 1)
+	a := h.assignKeys("web-0", "u-0", 1)
 	for range 3 {
 		w := h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web-0?fence="+strconv.FormatInt(a.Fence+7, 10), "")
 		require.Equal(t, http.StatusConflict, w.Code)

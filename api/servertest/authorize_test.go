@@ -198,8 +198,8 @@ var cloudRights = func() map[string]rights {
 	return all
 }()
 
-// has reports whether a list contains a word.
-func has(words, word string) bool { return strings.Contains(" "+words+" ", " "+word+" ") }
+// hasWord reports whether a list contains a word.
+func hasWord(words, word string) bool { return strings.Contains(" "+words+" ", " "+word+" ") }
 
 // callRoute calls a route about the pod of a namespace.
 func (h *harness) callRoute(r httpserver.Route, namespace string, as requestOption) *httptest.ResponseRecorder {
@@ -235,8 +235,8 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 	revoked := h.state("revoked", access.RoleAdmin, time.Time{})
 	h.revoke(revoked)
 	strangers := map[string]requestOption{
-		"no credentials": func(*http.Request) {}, "wrong": bearing("kst_wrong"), "expired": bearing(expired), "revoked": bearing(revoked),
-		"a forged pod": bearing(podToken("forged")),
+		"no credentials": func(*http.Request) {}, "wrong": withBearer("kst_wrong"), "expired": withBearer(expired), "revoked": withBearer(revoked),
+		"a forged pod": withBearer(podToken("forged")),
 	}
 	for _, r := range routes() {
 		name := r.Method + " " + r.Path
@@ -256,19 +256,19 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 			require.Contains(t, w.Header().Get("WWW-Authenticate"), `Bearer realm="keysteward"`)
 		}
 		for _, role := range tokenRoles {
-			permitted := may.roles == "anyone" || has(may.roles, string(role))
+			permitted := may.roles == "anyone" || hasWord(may.roles, string(role))
 			for _, as := range []requestOption{
-				bearing(h.tokens[role]), bearing(h.state(string(role), role, time.Now().Add(time.Hour))), certified(role),
+				withBearer(h.tokens[role]), withBearer(h.state(string(role), role, time.Now().Add(time.Hour))), withRoleCertificate(role),
 			} {
 				requireDecision(t, permitted, h.callRoute(r, "default", as), name+" as "+string(role))
 			}
-			limited := bearing(h.state("limited", role, time.Time{}, "default"))
+			limited := withBearer(h.state("limited", role, time.Time{}, "default"))
 			requireDecision(t, permitted && (may.roles == "anyone" || may.limited != nothing), h.callRoute(r, "default", limited),
 				name+" as limited "+string(role))
 			requireDecision(t, permitted && (may.roles == "anyone" || may.limited == shown), h.callRoute(r, "other", limited),
 				name+" elsewhere as limited "+string(role))
 		}
-		pod := bearing(podToken("web"))
+		pod := withBearer(podToken("web"))
 		requireDecision(t, may.roles == "anyone" || may.pod != nothing, h.callRoute(r, "default", pod), name+" as a pod")
 		requireDecision(t, may.roles == "anyone" || may.pod == shown, h.callRoute(r, "other", pod), name+" as another pod")
 	}
@@ -367,7 +367,7 @@ func TestRouteWithoutRolesIsClosed(t *testing.T) {
 	h := newHarness(t)
 	gate, err := access.NewGate(h.cfg.Access, h.node.View, prometheus.NewRegistry())
 	require.NoError(t, err)
-	for _, as := range []requestOption{bearing(h.tokens[access.RoleAdmin]), certified(access.RoleAdmin)} {
+	for _, as := range []requestOption{withBearer(h.tokens[access.RoleAdmin]), withRoleCertificate(access.RoleAdmin)} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)
 		require.NoError(t, err)
 		as(r)

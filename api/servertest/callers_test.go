@@ -21,10 +21,10 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-func bearing(token string) requestOption { return header("Authorization", "Bearer "+token) }
+func withBearer(token string) requestOption { return header("Authorization", "Bearer "+token) }
 
-// certified sends a client certificate with the role.
-func certified(role access.Role) requestOption {
+// withRoleCertificate sends a client certificate with the role.
+func withRoleCertificate(role access.Role) requestOption {
 	return withCertificate(&x509.Certificate{
 		SerialNumber: big.NewInt(255), NotAfter: time.Now().Add(time.Hour),
 		Subject: pkix.Name{CommonName: "jane", Organization: []string{"keysteward:" + string(role)}},

@@ -18,19 +18,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// reporting returns a function that replaces the node's own report, and waits until the overview has it.
-func (h *harness) reporting() func(overview.Report) {
+// reportSetter returns a function that replaces the node's own report, and waits until the overview has it.
+func (h *harness) reportSetter() func(overview.Report) {
 	var own atomic.Pointer[overview.Report]
 	own.Store(&overview.Report{ID: "node-a"})
 	reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
 	h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 	h.collectReports()
-	h.pass(time.Second) // Items are sorted by time, so the first round must not race with the first report.
+	h.advance(time.Second) // Items are sorted by time, so the first round must not race with the first report.
 	return func(r overview.Report) {
 		r.ID = "node-a"
 		r.Signer = true
 		own.Store(&r)
-		h.pass(5 * time.Second)
+		h.advance(5 * time.Second)
 	}
 }
 
@@ -38,7 +38,7 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		const epoch = time.Minute
-		report := h.reporting()
+		report := h.reportSetter()
 		now := time.Now()
 		stopped := beacon.Group{Holder: beacon.Holder{Pool: "a"}, Counts: beacon.Counts{MissedAttestations: 4}, Failing: 4, Stopped: true}
 		unsynced := beacon.Group{Holder: beacon.Holder{Pool: "b"}, Counts: beacon.Counts{MissedSyncMessages: 24, SyncMessages: 2}, FailingSync: 1}
@@ -50,18 +50,18 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 				Mispaid: []beacon.Proposal{{Holder: unsynced.Holder, Slot: 77, At: now, PaidTo: "0xBAD", OwedTo: "0x600D"}},
 			},
 		})
-		items := h.needs("block-paid-elsewhere pool-stopped duties-missed")
+		items := h.requireAttention("block-paid-elsewhere pool-stopped duties-missed")
 		require.Equal(h, "ns/greedy pays fees to another address", items[0].Title)
 		require.Regexp(h, "slot 77.*0xBAD.*0x600D", items[0].Text)
 		require.Contains(h, items[2].Text, "24 of its 26 sync committee messages")
 		d := h.overview().ChainDuties
 		require.Equal(h, 2, d.UnreadEpochs)
 		require.WithinDuration(h, now.Add(-5*epoch), d.Since, 0)
-		require.Regexp(h, `(?s)2 epochs not read.*2 sync messages, 24 missed`, h.pageText("/ui/overview", bearing(h.tokens[access.RoleOperator])))
-		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+		require.Regexp(h, `(?s)2 epochs not read.*2 sync messages, 24 missed`, h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
+		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 
-		h.pass(time.Hour)
-		h.needs("pool-stopped duties-missed")
+		h.advance(time.Hour)
+		h.requireAttention("pool-stopped duties-missed")
 		require.Len(h, h.overview().ChainDuties.PaidElsewhere, 1)
 	})
 }
@@ -70,7 +70,7 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
-		report := h.reporting()
+		report := h.reportSetter()
 		chain := &beacon.Summary{Epoch: 9, Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}}}
 		for slot, name := range []string{"a", "b"} {
 			h.remoteKeys(name, name, 1)
@@ -79,20 +79,20 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 			chain.Missed = append(chain.Missed, beacon.Proposal{Holder: pod, Slot: uint64(slot), At: time.Now()})
 		}
 		report(overview.Report{Chain: chain})
-		items := h.needs("pool-stopped block-missed")
+		items := h.requireAttention("pool-stopped block-missed")
 		require.Len(h, items, 2)
 		require.Equal(h, "Pool default missed 2 blocks for one reason, the last in slot 1", items[1].Title)
-		ofNamespace := h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).Attention
+		ofNamespace := h.overview(h.limitedToken(access.RoleViewer, []string{"default"}, nil)).Attention
 		require.Equal(h, 3, ofNamespace.Total, "a caller who cannot see the pool's item gets those of the pods")
 		require.Contains(h, h.pageWords("/ui/pod?open=default/a"), "Check that its validator client runs", "the pod's own page has its item")
-		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 	})
 }
 
 func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		report := h.reporting()
+		report := h.reportSetter()
 		now := time.Now()
 		confirmation := beacon.ConfirmReport{Needed: 2, Mode: beacon.Enforce, Views: []beacon.View{
 			{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSilent}, {Host: "c", State: beacon.ViewDiffers, Source: "9/0xbad"},
@@ -102,26 +102,26 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		report(overview.Report{Confirmation: doubtful, Refusals: []wire.SigningRefusals{
 			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "c has source 9/0xbad", Count: 1, First: now, Last: now},
 		}})
-		require.Contains(h, h.needs("attestation-refused")[0].Text, "c has source 9/0xbad")
-		h.pass(time.Minute)
-		h.needs("attestation-refused attestation-unconfirmed beacon-node-differs")
+		require.Contains(h, h.requireAttention("attestation-refused")[0].Text, "c has source 9/0xbad")
+		h.advance(time.Minute)
+		h.requireAttention("attestation-refused attestation-unconfirmed beacon-node-differs")
 		require.Equal(h, "9/0xbad", h.overview().Confirmations[0].BeaconNodes[2].Source)
-		require.Regexp(h, `(?s)2 of 3, enforce.*Agrees.*Silent.*Differs`, h.pageText("/ui/overview", bearing(h.tokens[access.RoleOperator])))
-		require.Empty(h, h.overview(h.limited(access.RoleViewer, []string{"ns"}, nil)).Confirmations)
+		require.Regexp(h, `(?s)2 of 3, enforce.*Agrees.*Silent.*Differs`, h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
+		require.Empty(h, h.overview(h.limitedToken(access.RoleViewer, []string{"ns"}, nil)).Confirmations)
 
 		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSyncing}}
 		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
 			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is syncing", Count: 1, First: now, Last: now},
 		}})
-		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up", h.needs("attestation-refused")[0].Action)
+		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up", h.requireAttention("attestation-refused")[0].Action)
 		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSilent, Against: true}}
 		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
 			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is silent", Count: 1, First: now, Last: now},
 		}})
-		require.Contains(h, h.needs("attestation-refused")[0].Action, "b was against before it fell silent")
+		require.Contains(h, h.requireAttention("attestation-refused")[0].Action, "b was against before it fell silent")
 
 		report(overview.Report{Confirmation: confirmation})
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -145,7 +145,7 @@ func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			withFakeTime(t, func(h *harness) {
-				report := h.reporting()
+				report := h.reportSetter()
 				now := time.Now()
 				report(overview.Report{
 					Confirmation: beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: []beacon.View{{Host: "a", State: c.view}}},
@@ -153,7 +153,7 @@ func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
 						{Namespace: "ns", Pod: "web", Reason: c.reason, Count: 3, Unverified: c.unverified, First: now.Add(-c.lasting), Last: now},
 					},
 				})
-				h.needs(c.want)
+				h.requireAttention(c.want)
 			})
 		})
 	}

@@ -19,9 +19,9 @@ func TestWrongClockIsNamedByItsMemberOrByAnother(t *testing.T) {
 		withFakeTime(t, func(h *harness) {
 			_, exchange := h.withReports(own, http.NotFound)
 			exchange()
-			h.needs("")
-			h.pass(time.Minute)
-			items := h.needs("member-clock")
+			h.requireAttention("")
+			h.advance(time.Minute)
+			items := h.requireAttention("member-clock")
 			require.Len(h, items, 1)
 			require.Regexp(h, want, items[0].Title+" "+items[0].Text)
 		})

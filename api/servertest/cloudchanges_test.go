@@ -94,7 +94,7 @@ func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 func TestLimitedCallersCannotLowerPodSecurity(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
-	limited := h.limited(access.RoleOperator, nil, []string{"p"})
+	limited := h.limitedToken(access.RoleOperator, nil, []string{"p"})
 	level := func(name string) string { return `"labels":{"pod-security.kubernetes.io/enforce":"` + name + `"}` }
 	require.Equal(t, http.StatusForbidden, h.changeCloud(level("privileged"), limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("baseline")))

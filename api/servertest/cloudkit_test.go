@@ -60,15 +60,15 @@ func (f *fakeClouds) CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([
 	return key, err
 }
 
-// opened is the stored kubeconfig of a Kubernetes cluster.
-func (h *harness) opened(provider, cluster string) string {
+// storedKubeconfig is the stored kubeconfig of a Kubernetes cluster.
+func (h *harness) storedKubeconfig(provider, cluster string) string {
 	return string(apitest.Mask(h.node.View().KubernetesCluster(provider, cluster).GetSealed()))
 }
 
 const testServer = "https://kube.example:6443"
 
-// testAuthority is a CA certificate in PEM.
-var testAuthority = sync.OnceValue(func() []byte {
+// testCA is a CA certificate in PEM.
+var testCA = sync.OnceValue(func() []byte {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		panic(err)
@@ -90,7 +90,7 @@ const testToken = "the-token-of-the-kubernetes-cluster"
 // testKubeconfig is a valid kubeconfig.
 var testKubeconfig = sync.OnceValue(func() string {
 	c := clientcmdapi.NewConfig()
-	c.Clusters["k"] = &clientcmdapi.Cluster{Server: testServer, CertificateAuthorityData: testAuthority()}
+	c.Clusters["k"] = &clientcmdapi.Cluster{Server: testServer, CertificateAuthorityData: testCA()}
 	c.AuthInfos["u"] = &clientcmdapi.AuthInfo{Token: testToken}
 	c.Contexts["x"] = &clientcmdapi.Context{Cluster: "k", AuthInfo: "u"}
 	c.CurrentContext = "x"
@@ -131,8 +131,8 @@ func goodForm(name string) []formPart {
 	}
 }
 
-// made creates an object as an admin.
-func (h *harness) made(target, body string) *httptest.ResponseRecorder {
+// createAsAdmin creates an object as an admin.
+func (h *harness) createAsAdmin(target, body string) *httptest.ResponseRecorder {
 	h.Helper()
 	w := h.do(access.RoleAdmin, http.MethodPost, target, body)
 	require.Equal(h, http.StatusCreated, w.Code, "%s: %s", target, w.Body)
@@ -145,17 +145,17 @@ const cloudUnderTest = "/v2/projects/p/logical-clouds/c"
 // with the references r1 and r2, a permission and a quota.
 func (h *harness) withCloud() {
 	h.Helper()
-	h.made("/v2/projects", `{"metadata":{"name":"p"}}`)
-	h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
+	h.createAsAdmin("/v2/projects", `{"metadata":{"name":"p"}}`)
+	h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 	for _, name := range []string{"one", "two"} {
 		w := h.form(access.RoleAdmin, http.MethodPost, "/v2/cluster-providers/cp/clusters", goodForm(name))
 		require.Equal(h, http.StatusCreated, w.Code, w.Body)
 	}
-	h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
-	h.made(cloudUnderTest+"/cluster-references", reference("r1", "one"))
-	h.made(cloudUnderTest+"/cluster-references", reference("r2", "two"))
-	h.made(cloudUnderTest+"/user-permissions", permission("view", "ns"))
-	h.made(cloudUnderTest+"/cluster-quotas", `{"metadata":{"name":"q"},"spec":{"limits.cpu":"4"}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r1", "one"))
+	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r2", "two"))
+	h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("view", "ns"))
+	h.createAsAdmin(cloudUnderTest+"/cluster-quotas", `{"metadata":{"name":"q"},"spec":{"limits.cpu":"4"}}`)
 }
 
 func reference(name, cluster string) string {
@@ -198,7 +198,7 @@ func (h *harness) observeCertificate(
 	h.node.ObserveCertificate("p", "c", reference, kind, change...)
 }
 
-func because(code, detail string) func(*fsmpb.CertificateObservation) {
+func withReason(code, detail string) func(*fsmpb.CertificateObservation) {
 	return func(o *fsmpb.CertificateObservation) {
 		o.Code = code
 		o.Detail = detail
@@ -230,13 +230,13 @@ func (h *harness) ready() {
 	}
 }
 
-// limited creates a limited token.
-func (h *harness) limited(role access.Role, namespaces, projects []string) requestOption {
+// limitedToken creates a limited token.
+func (h *harness) limitedToken(role access.Role, namespaces, projects []string) requestOption {
 	h.Helper()
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))
 	h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{Token: &fsmpb.Token{
 		Name: "limited", Role: string(role), Namespaces: namespaces, Projects: projects, Sha256: hash[:],
 	}}))
-	return bearing(token)
+	return withBearer(token)
 }

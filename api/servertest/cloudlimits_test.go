@@ -21,16 +21,16 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, role := range tokenRoles {
-		mine := h.limited(role, nil, []string{"mine", "other"})
-		both := h.limited(role, []string{"default"}, []string{"mine"})
-		elsewhere := h.limited(role, []string{"default", "mine"}, nil)
+		mine := h.limitedToken(role, nil, []string{"mine", "other"})
+		both := h.limitedToken(role, []string{"default"}, []string{"mine"})
+		elsewhere := h.limitedToken(role, []string{"default", "mine"}, nil)
 		for _, r := range routes() {
 			name := r.Method + " " + r.Path
 			may, under := cloudRights[name]
 			if !under {
 				continue
 			}
-			permitted := has(may.roles, string(role))
+			permitted := hasWord(may.roles, string(role))
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", mine), name+" with a project as "+string(role))
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", both),
 				name+" with a project and a namespace as "+string(role))
@@ -45,14 +45,14 @@ func TestProjectsGiveNoAccessToKeys(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for _, role := range tokenRoles {
-		mine := h.limited(role, nil, []string{"default"})
+		mine := h.limitedToken(role, nil, []string{"default"})
 		for _, r := range routes() {
 			name := r.Method + " " + r.Path
 			may, listed := routeRights[name]
 			if !listed {
 				continue
 			}
-			openToLimited := has(may.roles, string(role)) && may.limited == shown
+			openToLimited := hasWord(may.roles, string(role)) && may.limited == shown
 			permitted := may.roles == "anyone" || openToLimited
 			requireDecision(t, permitted, h.callRoute(r, "default", mine), name+" as "+string(role))
 		}
@@ -63,8 +63,8 @@ func TestCloudsOfLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
-	h.made("/v2/projects", `{"metadata":{"name":"q"}}`)
-	as := h.limited(access.RoleOperator, nil, []string{"p", "new"})
+	h.createAsAdmin("/v2/projects", `{"metadata":{"name":"q"}}`)
+	as := h.limitedToken(access.RoleOperator, nil, []string{"p", "new"})
 	get := func(path string) *responseRecorder { return h.do("", http.MethodGet, path, "", as) }
 	require.Equal(t, []wire.Project{{Metadata: wire.ObjectMetadata{Name: "p"}}}, read[[]wire.Project](t, get("/v2/projects")))
 	require.JSONEq(t, `{"metadata":{"name":"one","description":"a cluster"}}`,
@@ -85,7 +85,7 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
-	as := h.limited(access.RoleOperator, nil, []string{"p"})
+	as := h.limitedToken(access.RoleOperator, nil, []string{"p"})
 	code := func(method, path, body string) int {
 		w := h.do("", method, path, body, as)
 		if w.Code == http.StatusForbidden {
@@ -109,7 +109,7 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, code(http.MethodDelete, cloudUnderTest, ""))
 	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", cloud("other")))
 
-	as = h.limited(access.RoleOperator, []string{"a", "b"}, []string{"p"})
+	as = h.limitedToken(access.RoleOperator, []string{"a", "b"}, []string{"p"})
 	require.Equal(t, http.StatusForbidden,
 		code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("ns"), `"c"`, `"d"`, 1)))
 	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("b"), `"c"`, `"d"`, 1)))
@@ -122,7 +122,7 @@ func TestChangesOfLimitedCallersAreSerialized(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.withCloud()
-		as := h.limited(access.RoleOperator, nil, []string{"p"})
+		as := h.limitedToken(access.RoleOperator, nil, []string{"p"})
 		send := func(done chan<- int, method, path, body string) {
 			done <- h.do("", method, path, body, as).Code
 		}

@@ -61,7 +61,7 @@ func TestPendingKubeconfigGivesTheSameReasonAsTheStatus(t *testing.T) {
 	}))
 	requireReason("cluster-unreachable")
 
-	h.observeCertificate("r1", sawNothing, because("cluster-unauthorized", "the token has expired"))
+	h.observeCertificate("r1", sawNothing, withReason("cluster-unauthorized", "the token has expired"))
 	requireReason("cluster-unauthorized")
 }
 
@@ -96,7 +96,7 @@ func TestAnnotationsOfACloud(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, h.changeCloud(`"annotations":{`+pair+`}`), "%.40s", pair)
 	}
 	const nodes = `"annotations":{"scheduler.alpha.kubernetes.io/node-selector":"team=a"}`
-	limited := h.limited(access.RoleOperator, nil, []string{"p"})
+	limited := h.limitedToken(access.RoleOperator, nil, []string{"p"})
 	require.Equal(t, http.StatusForbidden, h.changeCloud(nodes, limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(nodes))
 	require.Equal(t, http.StatusOK, h.changeCloud(nodes+`,"keepNamespace":true`, limited))
@@ -108,7 +108,7 @@ func TestPageOfACloudIsOnlyForItsProject(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	page := func(project string) string {
-		limited := h.limited(access.RoleViewer, nil, []string{project})
+		limited := h.limitedToken(access.RoleViewer, nil, []string{project})
 		return h.do(access.RoleViewer, http.MethodGet, "/ui/clouds?open=p/c", "", limited).Body.String()
 	}
 	require.Contains(t, page("p"), "jane")

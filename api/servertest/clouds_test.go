@@ -51,7 +51,7 @@ func TestEveryKindOfObject(t *testing.T) {
 			one := k.path + "/x.Y_1"
 			h.requireNone(one)
 			good := withSpec(`{"name":"x.Y_1","description":"d","userData1":"1","userData2":"2"}`, k.spec)
-			require.JSONEq(t, good, h.made(k.path, good).Body.String(), "the answer is the stored object")
+			require.JSONEq(t, good, h.createAsAdmin(k.path, good).Body.String(), "the answer is the stored object")
 			requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, k.path, good), http.StatusConflict, problem.Exists, "")
 
 			got := h.get(one)
@@ -139,7 +139,7 @@ func TestBodiesUnderV2(t *testing.T) {
 		for _, media := range []string{
 			"text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "", "application/json; charset=latin1",
 		} {
-			requireProblem(t, h.do("", http.MethodPost, k.path, good, certified(access.RoleAdmin), header("Content-Type", media)),
+			requireProblem(t, h.do("", http.MethodPost, k.path, good, withRoleCertificate(access.RoleAdmin), header("Content-Type", media)),
 				http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
 		}
 	}
@@ -155,7 +155,7 @@ func TestNamesAtTheirLimits(t *testing.T) {
 			require.LessOrEqual(t, len(n), 128)
 			text := withSpec(fmt.Sprintf(`{"name":%q,"description":%q,"userData1":%q}`, n, strings.Repeat("ü", 1024), strings.Repeat("ü", 512)),
 				k.spec)
-			h.made(k.path, text)
+			h.createAsAdmin(k.path, text)
 			require.Equal(t, http.StatusOK, h.get(k.path+"/"+n).Code, name)
 		}
 	}
@@ -258,16 +258,16 @@ func TestOlderSpellingsAreAccepted(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.withCloud()
-	w := h.made("/v2/projects/p/logical-clouds",
+	w := h.createAsAdmin("/v2/projects/p/logical-clouds",
 		`{"metadata":{"name":"old"},"spec":{"namespace":"ns1","level":"1","user":{"user-name":"user-1","type":"certificate"}}}`)
 	got := read[wire.LogicalCloud](t, w)
 	require.Equal(t, wire.CloudUser{UserName: "user-1", Type: "certificate"}, got.Spec.User)
 	require.Equal(t, wire.KeyAlgorithmECDSAP256, got.Spec.KeyAlgorithm, "the default")
-	r := h.made("/v2/projects/p/logical-clouds/old/cluster-references",
+	r := h.createAsAdmin("/v2/projects/p/logical-clouds/old/cluster-references",
 		`{"metadata":{"name":"r"},"spec":{"cluster-provider":"cp","cluster-name":"two","loadbalancer-ip":"10.0.0.1"}}`)
 	require.Equal(t, wire.ClusterReferenceSpec{ClusterProvider: "cp", Cluster: "two", LoadBalancerIP: "10.0.0.1"},
 		read[wire.ClusterReference](t, r).Spec)
-	wide := h.made("/v2/projects/p/logical-clouds/old/user-permissions",
+	wide := h.createAsAdmin("/v2/projects/p/logical-clouds/old/user-permissions",
 		`{"metadata":{"name":"x"},"spec":{"namespace":"","resources":["nodes"],"verbs":["*"]}}`)
 	require.Equal(t, wire.UserPermissionSpec{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"*"}},
 		read[wire.UserPermission](t, wide).Spec)
@@ -336,7 +336,7 @@ func TestRepeatedCreation(t *testing.T) {
 	form := func() int {
 		return h.form(access.RoleAdmin, http.MethodPost, "/v2/cluster-providers/cp/clusters", goodForm("one"), key).Code
 	}
-	h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
+	h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 	require.Equal(t, []int{http.StatusCreated, http.StatusCreated}, []int{form(), form()})
 }
 
@@ -353,10 +353,10 @@ func TestRefusalsUnderV2(t *testing.T) {
 	refused(http.MethodDelete, "/v2/cluster-providers/cp", "", http.StatusConflict, problem.InUse)
 	refused(http.MethodDelete, "/v2/cluster-providers/cp/clusters/one", "", http.StatusConflict, problem.InUse)
 	refused(http.MethodPost, cloudUnderTest+"/rotate-key", "", http.StatusConflict, problem.WrongState)
-	h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"bare"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"bare"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate", "", http.StatusBadRequest, problem.Incomplete)
-	h.made("/v2/projects/p/logical-clouds/bare/cluster-references", reference("r", "one"))
-	h.made("/v2/projects/p/logical-clouds/bare/user-permissions", permission("elsewhere", "other"))
+	h.createAsAdmin("/v2/projects/p/logical-clouds/bare/cluster-references", reference("r", "one"))
+	h.createAsAdmin("/v2/projects/p/logical-clouds/bare/user-permissions", permission("elsewhere", "other"))
 	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate", "", http.StatusBadRequest, problem.Incomplete)
 
 	h.act("instantiate")
@@ -366,7 +366,7 @@ func TestRefusalsUnderV2(t *testing.T) {
 	refused(http.MethodPut, cloudUnderTest+"/cluster-references/r1", reference("r1", "two"), http.StatusConflict, problem.WrongState)
 	refused(http.MethodPut, cloudUnderTest,
 		`{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`, http.StatusConflict, problem.WrongState)
-	h.made(cloudUnderTest+"/cluster-references", reference("r3", "two"))
+	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r3", "two"))
 	w := h.do(access.RoleAdmin, http.MethodPut, cloudUnderTest,
 		`{"metadata":{"name":"c","description":"new"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 	require.Equal(t, http.StatusOK, w.Code, "its metadata can change: %s", w.Body)
@@ -388,7 +388,7 @@ func TestListsAreArrays(t *testing.T) {
 		require.Equal(t, "[]\n", h.get(path).Body.String(), "not null")
 	}
 	for _, name := range []string{"b", "a", "B", "c"} {
-		h.made("/v2/projects", `{"metadata":{"name":"`+name+`"}}`)
+		h.createAsAdmin("/v2/projects", `{"metadata":{"name":"`+name+`"}}`)
 	}
 	var names []string
 	for _, p := range read[[]wire.Project](t, h.get("/v2/projects?consistency=stale")) {
@@ -406,5 +406,5 @@ func TestLogicalCloudsCanBeTurnedOff(t *testing.T) {
 	refused := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects", `{"metadata":{"name":"p"}}`)
 	require.Contains(t, requireProblem(t, refused, http.StatusNotFound, problem.TurnedOff, "").Detail, "--logical-clouds off")
 	require.NotContains(t, page(), "/ui/clouds")
-	h.held("web", "u1", 1)
+	h.assignKeys("web", "u1", 1)
 }

@@ -56,7 +56,7 @@ func TestClusterShowsDepositIndex(t *testing.T) {
 	t.Parallel()
 	events := wire.DepositEvents{NextBlock: 7, Head: 9, Events: 3, Waiting: wire.Reason{Code: "event-index-failed", Detail: "no space"}}
 	h := newHarness(t, func(c *api.Config) { c.Operation.DepositEvents = func() wire.DepositEvents { return events } })
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	nodes := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes
 	require.Equal(t, events, nodes[0].DepositEvents)
 	require.Empty(t, nodes[1].DepositEvents)
@@ -94,7 +94,7 @@ func TestFailureTolerance(t *testing.T) {
 func TestNoLeaderWithoutSession(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.node.follow("", "")
+	h.node.becomeFollower("", "")
 	h.node.status.ElectedID = "node-a"
 	require.Empty(t, read[wire.Cluster](t, h.get("/v1/cluster")).Leader)
 	p := requireProblem(t, h.get("/v1/keys"), 503, problem.NoLeader, "")
@@ -106,9 +106,9 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
 	h.change(func(c *api.Config) { c.Validators.Beacon = &fakeBeacon{validator: activeValidator()} })
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.withCloud()
-	h.made(cloudUnderTest+"/kv-pairs", `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`)
+	h.createAsAdmin(cloudUnderTest+"/kv-pairs", `{"metadata":{"name":"kv"},"spec":{"kv":[{"a":1}]}}`)
 	h.withObjectsOfEMCO()
 	h.ready()
 	served := httptest.NewServer(h.server.Handler())
@@ -179,7 +179,7 @@ func TestHealth(t *testing.T) {
 	require.Equal(t, "node-a", r.Node)
 	require.Equal(t, "no key file", r.Checks[1].Detail)
 
-	h.node.follow("", "")
+	h.node.becomeFollower("", "")
 	require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/livez", "").Code, "a node without a leader is alive")
 }
 
@@ -196,7 +196,7 @@ func TestHomeAndDocument(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 2)
+	h.assignKeys("web-0", "uid-1", 2)
 	h.node.deposit("too-little-money", "x")
 	h.sealer.seal("no key file")
 	h.do("", http.MethodGet, "/made/up/path", "")
@@ -222,7 +222,7 @@ func TestMetrics(t *testing.T) {
 	require.Contains(t, text, "\nkeysteward_applied_index ")
 	require.NotContains(t, text, "BREW")
 	require.NotContains(t, text, "0x12")
-	h.node.follow("", "")
+	h.node.becomeFollower("", "")
 	text = h.get("/metrics").Body.String()
 	require.Contains(t, text, "keysteward_leader 0\n")
 }

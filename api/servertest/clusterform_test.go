@@ -35,7 +35,7 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newHarness(t)
-			h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
+			h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 			w := h.form(access.RoleOperator, http.MethodPost, clustersPath, parts)
 			require.Equal(t, http.StatusCreated, w.Code, w.Body)
 			const shown = `{"metadata":{"name":"x","description":"a cluster"},"status":{"server":"` + testServer +
@@ -44,10 +44,10 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 			created := regexp.MustCompile(`"created":"[^"]+",`)
 			require.JSONEq(t, shown, created.ReplaceAllString(h.get(clustersPath+"/x").Body.String(), ""))
 			require.JSONEq(t, "["+shown+"]", created.ReplaceAllString(h.get(clustersPath).Body.String(), ""))
-			kept, err := clientcmd.Load([]byte(h.opened("cp", "x")))
+			kept, err := clientcmd.Load([]byte(h.storedKubeconfig("cp", "x")))
 			require.NoError(t, err)
 			require.Equal(t, testToken, kept.AuthInfos["registered"].Token, "the canonical kubeconfig is encrypted")
-			require.Equal(t, string(testAuthority()), h.node.View().KubernetesCluster("cp", "x").GetAuthority())
+			require.Equal(t, string(testCA()), h.node.View().KubernetesCluster("cp", "x").GetAuthority())
 			require.Equal(t, "the-operator", h.lastCaller().GetName())
 
 			requireProblem(t, h.form(access.RoleAdmin, http.MethodPost, clustersPath, parts), http.StatusConflict, problem.Exists, "")
@@ -56,7 +56,7 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 			}
 			w = h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/x", other)
 			require.Equal(t, http.StatusOK, w.Code, w.Body)
-			require.Contains(t, h.opened("cp", "x"), "another")
+			require.Contains(t, h.storedKubeconfig("cp", "x"), "another")
 			requireProblem(t, h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/y", other), http.StatusBadRequest, problem.InvalidField,
 				"metadata.name")
 			require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, clustersPath+"/x", "").Code)
@@ -80,7 +80,7 @@ func chunks(text string, n int) iter.Seq[string] {
 func TestInvalidClusterFormsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
+	h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 	before := h.node.View().Hash()
 	good := goodForm("x")
 	file := func(old, change string) []formPart {
@@ -167,7 +167,7 @@ func FuzzClusterForm(f *testing.F) {
 			return
 		}
 		h := newHarness(t)
-		h.made("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
+		h.createAsAdmin("/v2/cluster-providers", `{"metadata":{"name":"cp"}}`)
 		w := h.do(access.RoleAdmin, http.MethodPost, clustersPath, string(bytes.Clone(body)),
 			header("Content-Type", "multipart/form-data; boundary="+boundary))
 		require.Contains(t, []int{

@@ -72,7 +72,7 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		shown := read[wire.Key](w.T, w.get(fmt.Sprintf("/v1/keys/0x%x", simKey(movedKey)))).AssumedSource
 		require.Equal(w, item.Text+" "+item.Action, shown.Problem)
 		require.Equal(w, item.Command, shown.Command)
-		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
+		require.NotContains(w, codesOf(w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
 
 		body := fmt.Sprintf(`{"pubkeys":["0x%x"]}`, simKey(movedKey))
 		confirm := func(body string) string {
@@ -143,7 +143,7 @@ func TestAllocationNeedsNoWatermarkOnlyBeforeGenesis(t *testing.T) {
 		h := seeded(t, func(c *api.Config) {
 			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(untilGenesis), SecondsPerSlot: 12, SlotsPerEpoch: 32}
 		})
-		h.held("web-0", "uid-1", 1)
+		h.assignKeys("web-0", "uid-1", 1)
 		a := read[wire.Allocation](t,
 			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
 		require.Equal(t, want, a.SlashingProtection.BeforeGenesis, untilGenesis)
@@ -183,7 +183,7 @@ func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
 		w.runWithRecord(1)
 		evidence := fmt.Sprintf("epoch %d justified, which speaks against", w.node.View().HighestJustified())
 		require.Contains(w, w.itemOf("source-not-justified", "main").Text, evidence)
-		ofTeam := w.overview(w.limited(access.RoleViewer, []string{"team"}, nil)).Attention.Items
+		ofTeam := w.overview(w.limitedToken(access.RoleViewer, []string{"team"}, nil)).Attention.Items
 		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool { return it.Code != "source-not-justified" })
 		require.Len(w, ofTeam, 1)
 		require.Equal(w, "default", ofTeam[0].Object)

@@ -60,7 +60,7 @@ func TestTenThousandIdleConnections(t *testing.T) {
 	files := pkitest.NewAuthority(t, "API CA").Write(t, t.TempDir(), []string{"127.0.0.1"})
 	source, err := pki.Open(pki.Config{Port: "api", Files: pki.Files{Cert: files.Cert, Key: files.Key}})
 	require.NoError(t, err)
-	address, end := serving(t, h, source.ServerConfig())
+	address, end := startServer(t, h, source.ServerConfig())
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -99,7 +99,7 @@ func TestTenThousandIdleConnections(t *testing.T) {
 func TestBusyConnectionsStayOpen(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withConnections(3))
-	address, end := serving(t, h, nil)
+	address, end := startServer(t, h, nil)
 	transport := &http.Transport{DisableKeepAlives: true}
 	client := &http.Client{Transport: transport}
 	codes := make(chan int, 3)
@@ -119,7 +119,7 @@ func TestBusyConnectionsStayOpen(t *testing.T) {
 	}
 	held := func(n int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return h.waiting() == n }, 20*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return h.heldRequestCount() == n }, 20*time.Second, time.Millisecond)
 	}
 	hold("a")
 	hold("b")
@@ -129,7 +129,7 @@ func TestBusyConnectionsStayOpen(t *testing.T) {
 		dial(t, address)
 	}
 	requireClosed(t, idle)
-	require.Equal(t, 2, h.waiting())
+	require.Equal(t, 2, h.heldRequestCount())
 	hold("c") // replaces an idle one
 	held(3)
 	requireClosed(t, dial(t, address))
@@ -148,7 +148,7 @@ func TestOpenStreamsKeepConnectionOpen(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withConnections(1))
 	ca := pkitest.NewAuthority(t, "API CA")
-	address, end := serving(t, h, &tls.Config{
+	address, end := startServer(t, h, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{ca.Pair(t, []string{"127.0.0.1"})},
 	})
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: ca.Pool()}, ForceAttemptHTTP2: true}
@@ -163,10 +163,10 @@ func TestOpenStreamsKeepConnectionOpen(t *testing.T) {
 			proto <- w.Proto
 		}
 	}()
-	require.Eventually(t, func() bool { return h.waiting() == 1 }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return h.heldRequestCount() == 1 }, 20*time.Second, time.Millisecond)
 	require.Equal(t, http.StatusOK, status(t, client, "https://"+address+"/livez", ""), "another stream begins and ends")
 	requireClosed(t, dial(t, address))
-	require.Equal(t, 1, h.waiting())
+	require.Equal(t, 1, h.heldRequestCount())
 	require.NoError(t, end())
 	require.Equal(t, "HTTP/2.0", <-proto)
 }

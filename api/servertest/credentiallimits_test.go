@@ -20,7 +20,7 @@ func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, withLeases)
-		token := bearing(h.state("shared", access.RoleOperator, time.Time{}, "default"))
+		token := withBearer(h.state("shared", access.RoleOperator, time.Time{}, "default"))
 		renew := func(pod string, uid int) *responseRecorder {
 			return h.do("", http.MethodPost, fmt.Sprintf("/v1/allocations/default/%s/lease?podUid=%d", pod, uid), "", token)
 		}
@@ -31,7 +31,7 @@ func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
 		requireProblem(t, renew("flood", 100), http.StatusTooManyRequests, problem.TooManyRequests, "")
 		require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodDelete, "/v1/allocations/default/flood?fence=1", "", token).Code)
 		require.Equal(t, before, h.node.View().Meta().GetAppliedIndex())
-		require.InDelta(t, 2, h.refused("too-many-changes"), 0)
+		require.InDelta(t, 2, h.deniedCount("too-many-changes"), 0)
 		requireProblem(t, renew("other", 1), http.StatusConflict, problem.NotTheHolder, "")
 	})
 }
@@ -40,7 +40,7 @@ func TestHeldRequestsOfOneCredentialAreLimited(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		token := bearing(h.state("flood", access.RoleOperator, time.Time{}, "default"))
+		token := withBearer(h.state("flood", access.RoleOperator, time.Time{}, "default"))
 		body := `{"namespace":"default","pod":"p","podUid":"1","keys":1}` + strings.Repeat(" ", 1000<<10)
 		var open sync.WaitGroup
 		for range 50 {
@@ -48,7 +48,7 @@ func TestHeldRequestsOfOneCredentialAreLimited(t *testing.T) {
 			synctest.Wait()
 		}
 		open.Wait()
-		require.InDelta(t, 2, h.refused("too-much-at-once"), 0)
+		require.InDelta(t, 2, h.deniedCount("too-much-at-once"), 0)
 	})
 }
 
@@ -56,7 +56,7 @@ func TestAnswerOfAReadIsChargedToItsCredential(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		token := bearing(h.state("flood", access.RoleOperator, time.Time{}, "default"))
+		token := withBearer(h.state("flood", access.RoleOperator, time.Time{}, "default"))
 		// These held requests leave exactly the memory for one request without its answer.
 		const body = `{"namespace":"default","pod":"p","podUid":"1","keys":1}`
 		var open sync.WaitGroup
@@ -69,6 +69,6 @@ func TestAnswerOfAReadIsChargedToItsCredential(t *testing.T) {
 		}
 		require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodGet, "/v1/allocations/default/p", "", token).Code)
 		open.Wait()
-		require.InDelta(t, 1, h.refused("too-much-at-once"), 0)
+		require.InDelta(t, 1, h.deniedCount("too-much-at-once"), 0)
 	})
 }

@@ -28,7 +28,7 @@ func TestSecretsReachTheRecipient(t *testing.T) {
 		t.Run(fmt.Sprint(kem), func(t *testing.T) {
 			t.Parallel()
 			h := seeded(t)
-			h.held("web-0", "uid-1", 3)
+			h.assignKeys("web-0", "uid-1", 3)
 			private, recipient := newRecipient(t, kem)
 			w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 3, Recipient: recipient}, "")
 			require.Equal(t, http.StatusOK, w.Code)
@@ -102,7 +102,7 @@ func TestSealedNodeAllocatesNothingForARecipient(t *testing.T) {
 func TestSealedDuringAllocation(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	h.node.onPropose = func(apply func() (any, error)) (any, error) {
 		h.sealer.seal("just now")
 		return apply()
@@ -116,7 +116,7 @@ func TestSealedDuringAllocation(t *testing.T) {
 func TestKeysOfAnotherSeedAreNotDisclosed(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	other, err := validator.SeedFromBytes(make([]byte, 64))
 	require.NoError(t, err)
 	h.sealer.Seed = other

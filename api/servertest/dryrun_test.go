@@ -21,7 +21,7 @@ func TestDryRunChangesNothingAndKeepsLimits(t *testing.T) {
 		token, hash := access.NewToken()
 		body := `{"name":"` + role + project + `","role":"` + role + `","projects":["` + project + `"],"sha256":"` + hash + `"}`
 		h.admin(http.MethodPost, "/v1/tokens", body, http.StatusOK)
-		return bearing(token)
+		return withBearer(token)
 	}
 	viewer := limited("viewer", "p")
 	operator := limited("operator", "p")

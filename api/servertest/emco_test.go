@@ -27,11 +27,11 @@ func withEMCOLevel(t *testing.T) *harness {
 func (h *harness) withObjectsOfEMCO() {
 	h.Helper()
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
-	h.made("/v2/controllers", `{"metadata":{"name":"rsync"}}`)
-	h.made("/v2/clm-controllers", `{"metadata":{"name":"rsync"}}`)
-	h.made("/v2/dtc-controllers", `{"metadata":{"name":"rsync"}}`)
-	h.made(clustersPath+"/one/labels", `{"clusterLabel":"edge"}`)
-	h.made(clustersPath+"/one/kv-pairs", `{"metadata":{"name":"kv"}}`)
+	h.createAsAdmin("/v2/controllers", `{"metadata":{"name":"rsync"}}`)
+	h.createAsAdmin("/v2/clm-controllers", `{"metadata":{"name":"rsync"}}`)
+	h.createAsAdmin("/v2/dtc-controllers", `{"metadata":{"name":"rsync"}}`)
+	h.createAsAdmin(clustersPath+"/one/labels", `{"clusterLabel":"edge"}`)
+	h.createAsAdmin(clustersPath+"/one/kv-pairs", `{"metadata":{"name":"kv"}}`)
 }
 
 // script sends lines "CODE METHOD PATH [BODY] [=> PART OF THE ANSWER]" as curl -d does.
@@ -121,7 +121,7 @@ func TestClusterLabelsAreLimited(t *testing.T) {
 	t.Parallel()
 	h := withEMCOLevel(t)
 	for i := range fsm.MaxCloudParts {
-		h.made(clustersPath+"/one/labels", fmt.Sprintf(`{"clusterLabel":"l%d"}`, i))
+		h.createAsAdmin(clustersPath+"/one/labels", fmt.Sprintf(`{"clusterLabel":"l%d"}`, i))
 	}
 	h.script(`
 		409 POST CLUSTERS/one/labels {"clusterLabel":"x"} => already 256
@@ -134,7 +134,7 @@ func TestAnyContentTypeNeedsBearerToken(t *testing.T) {
 	cookies := h.do(access.RoleAdmin, http.MethodPost, "/v1/session", "").Result().Cookies()
 	require.Len(t, cookies, 1)
 	for name, as := range map[string]requestOption{
-		"certificate": certified(access.RoleAdmin), "cookie": func(r *http.Request) { r.AddCookie(cookies[0]) },
+		"certificate": withRoleCertificate(access.RoleAdmin), "cookie": func(r *http.Request) { r.AddCookie(cookies[0]) },
 	} {
 		post := func(media string) int {
 			return h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"`+name+`"}}`, as,
@@ -226,9 +226,9 @@ func TestDeleteWaitsForTermination(t *testing.T) {
 		h.act("terminate")
 		code := make(chan int, 1)
 		go func() { code <- h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest, "").Code }()
-		require.Eventually(t, func() bool { return h.waiting() == 1 }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return h.heldRequestCount() == 1 }, time.Minute, time.Millisecond)
 		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_REMOVED)
-		h.observeCertificate("r2", kind, because("forbidden", ""))
+		h.observeCertificate("r2", kind, withReason("forbidden", ""))
 		require.Equal(t, want, <-code)
 	}
 }

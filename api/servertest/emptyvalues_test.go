@@ -119,7 +119,7 @@ func TestEmptyListsThatMeanNoneAreAccepted(t *testing.T) {
 	h := seeded(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.withCloud()
-	h.made("/v2/projects/p/logical-clouds", cloudWith+`"labels":{},"clusterRoles":[{"name":"edit","users":["jane"],"groups":[]}]}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds", cloudWith+`"labels":{},"clusterRoles":[{"name":"edit","users":["jane"],"groups":[]}]}}`)
 	_, hash := access.NewToken()
 	h.admin(http.MethodPost, "/v1/tokens", `{"name":"a","role":"viewer","namespaces":["a"],"projects":[],"sha256":"`+hash+`"}`, http.StatusOK)
 }
@@ -169,7 +169,7 @@ func undecidedFields(name string, ref *openapi3.SchemaRef) (undecided []string) 
 func TestEmptyFenceDoesNotRenewALease(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.LeaseDuration = time.Hour })
-	h.held("web", "u", 1)
+	h.assignKeys("web", "u", 1)
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/allocations/default/web/lease?podUid=u&begin=true&fence=", "")
 	requireProblem(t, w, http.StatusBadRequest, problem.InvalidField, "fence")
 }
@@ -198,13 +198,13 @@ func TestEmptyValuesKeepPodSecurityAndSignIn(t *testing.T) {
 	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":{}`))
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds", cloudWith+`"identities":null}}`)
 	assert.Contains(t, w.Body.String(), "identities: empty, so ")
-	h.made("/v2/projects/p/logical-clouds", cloudWith+`"identities":{}}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds", cloudWith+`"identities":{}}}`)
 }
 
 func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web", "u", 1)
+	h.assignKeys("web", "u", 1)
 	for _, query := range []string{"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool="} {
 		assert.Equal(t, http.StatusBadRequest, h.get("/assignments"+query).Code, query)
 	}

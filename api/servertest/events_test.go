@@ -34,12 +34,12 @@ func withFakeTime(t *testing.T, test func(*harness), change ...func(*api.Config)
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, change...)
 		h.node.RaiseFeatureLevel()
-		h.pass(0)
+		h.advance(0)
 		test(h)
 	})
 }
 
-func (h *harness) pass(d time.Duration) {
+func (h *harness) advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 	h.node.SetClock(time.Now().UnixMilli())
@@ -90,23 +90,23 @@ func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("reader", access.RoleViewer, time.Time{})
-		streams := []*openStream{h.stream(bearing(token)), h.stream(h.signIn(bearing(token)))}
-		other := h.stream(bearing(h.tokens[access.RoleViewer]))
+		streams := []*openStream{h.stream(withBearer(token)), h.stream(h.signIn(withBearer(token)))}
+		other := h.stream(withBearer(h.tokens[access.RoleViewer]))
 		h.recordAct("backup.make", "two\n\nevent: lines")
-		h.pass(400 * time.Millisecond)
+		h.advance(400 * time.Millisecond)
 		changes := dataOf[wire.Event](h, "change", other)
 		require.Len(h, changes, 1)
 		require.Equal(h, "two\n\nevent: lines", changes[0].Object)
 
-		h.node.follow("", "")
-		h.pass(10 * time.Second)
+		h.node.becomeFollower("", "")
+		h.advance(10 * time.Second)
 		beats := dataOf[wire.Heartbeat](h, "heartbeat", other)
 		require.Len(h, beats, 6)
 		require.Equal(h, []any{"node-a", 0, "", 1}, []any{beats[0].Leader, beats[0].Attention, beats[5].Leader, beats[5].Attention})
 
 		h.revoke(token)
 		h.recordAct("backup.make", "after the revocation")
-		h.pass(400 * time.Millisecond)
+		h.advance(400 * time.Millisecond)
 		for _, s := range streams {
 			require.True(h, s.ended.Load())
 			require.Equal(h, changes, dataOf[wire.Event](h, "change", s))
@@ -114,7 +114,7 @@ func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
 		}
 		require.False(h, other.ended.Load())
 		h.server.Stop()
-		h.pass(0)
+		h.advance(0)
 		require.True(h, other.ended.Load())
 		require.Zero(h, h.metric("event_streams", ""))
 	})
@@ -126,12 +126,12 @@ func TestStreamResumesOnNodeThatLags(t *testing.T) {
 		ahead := seeded(h.T)
 		ahead.node.RaiseFeatureLevel()
 		ahead.recordAct("backup.make", "seen")
-		s := h.stream(bearing(h.tokens[access.RoleViewer]), header("Last-Event-ID", events.LastID(ahead.node.View())))
+		s := h.stream(withBearer(h.tokens[access.RoleViewer]), header("Last-Event-ID", events.LastID(ahead.node.View())))
 		h.recordAct("backup.make", "seen")
 		for i := range 1500 { // more than one write, and than the cache
 			h.recordAct("backup.make", strconv.Itoa(i))
 		}
-		h.pass(time.Second)
+		h.advance(time.Second)
 		changes := dataOf[wire.Event](h, "change", s)
 		require.Len(h, changes, 1500)
 		for i, e := range changes {
@@ -143,7 +143,7 @@ func TestStreamResumesOnNodeThatLags(t *testing.T) {
 		require.Equal(h, changes, listed)
 
 		h.node.restored()
-		h.pass(time.Second)
+		h.advance(time.Second)
 		require.Contains(h, s.String(), "event: reset")
 		require.Contains(h, h.get("/v1/events?follow=false&after="+changes[0].ID).Body.String(), "event: reset")
 		requireProblem(h.T, h.get("/v1/events?after=-1"), 400, problem.InvalidField, "after")
@@ -154,7 +154,7 @@ func TestStreamResumesOnNodeThatLags(t *testing.T) {
 func TestEventsAreFilteredByRoleAndLimits(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web", "u1", 1)
+	h.assignKeys("web", "u1", 1)
 	h.withCloud()
 	h.node.RaiseFeatureLevel()
 	h.recordAct("newer.action", "default/web")
@@ -166,11 +166,11 @@ func TestEventsAreFilteredByRoleAndLimits(t *testing.T) {
 		}
 		return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 	}
-	require.Equal(t, "session", topics(h.limited(access.RoleAdmin, []string{"p"}, []string{"default"})))
-	require.Regexp(t, "newer.* seed .*token", topics(bearing(h.tokens[access.RoleAdmin])))
-	require.NotRegexp(t, "newer|seed|token", topics(bearing(h.tokens[access.RoleOperator])))
-	require.Equal(t, "cloud permission project quota reference session", topics(h.limited(access.RoleViewer, nil, []string{"p"})))
-	own := h.limited(access.RoleViewer, []string{"default"}, nil)
+	require.Equal(t, "session", topics(h.limitedToken(access.RoleAdmin, []string{"p"}, []string{"default"})))
+	require.Regexp(t, "newer.* seed .*token", topics(withBearer(h.tokens[access.RoleAdmin])))
+	require.NotRegexp(t, "newer|seed|token", topics(withBearer(h.tokens[access.RoleOperator])))
+	require.Equal(t, "cloud permission project quota reference session", topics(h.limitedToken(access.RoleViewer, nil, []string{"p"})))
+	own := h.limitedToken(access.RoleViewer, []string{"default"}, nil)
 	require.Equal(t, "allocation deposit session", topics(own))
 	for _, e := range h.history(own) {
 		require.Equal(t, e.Area == wire.AreaDeposits, e.Detail == "", "details of keys can name earlier holders: %v", e)
@@ -191,7 +191,7 @@ func TestDepositStepsHaveTimes(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	key := pubkeys(1, 1)[0]
-	h.held("old", "u0", 1)
+	h.assignKeys("old", "u0", 1)
 	steps := func(key []byte) events.Steps { return new(events.Service).DepositSteps(h.node.View(), key) }
 	require.Zero(t, steps(pubkeys(0, 1)[0]), "members of the released version would not store them")
 	h.node.RaiseFeatureLevel()

@@ -66,7 +66,7 @@ func withExits(t *testing.T, b *fakeBeacon) (h *harness, pubkey validator.Public
 	if b != nil {
 		h.change(func(c *api.Config) { c.Validators.Beacon = b })
 	}
-	pubkey, err := validator.ParsePublicKey(h.held("web-0", "uid-1", 1).Keys[0])
+	pubkey, err := validator.ParsePublicKey(h.assignKeys("web-0", "uid-1", 1).Keys[0])
 	require.NoError(t, err)
 	return h, pubkey, "/v1/keys/" + pubkey.String() + "/exit"
 }
@@ -169,7 +169,7 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-presentEpoch * epoch), SecondsPerSlot: 1, SlotsPerEpoch: 32}
 		})
 		h.node.RaiseFeatureLevel()
-		key := h.held("web-0", "uid-1", 1).Keys[0]
+		key := h.assignKeys("web-0", "uid-1", 1).Keys[0]
 		exit := func(body string) {
 			require.Equal(h, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+key+"/exit", body).Code)
 		}
@@ -178,18 +178,18 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 		require.Empty(h, state(), "the exit was only signed")
 		exit(`{"submit":true}`)
 		require.Equal(h, "submitted", state())
-		h.needs("")
+		h.requireAttention("")
 
-		h.pass(4 * epoch)
+		h.advance(4 * epoch)
 		exit(`{"submit":true}`)
 		require.Equal(h, "overdue", state())
-		require.Contains(h, h.needs("exit-overdue")[0].Text, key)
-		require.Contains(h, h.needs("exit-overdue")[0].Action, "--print, and submit it elsewhere")
+		require.Contains(h, h.requireAttention("exit-overdue")[0].Text, key)
+		require.Contains(h, h.requireAttention("exit-overdue")[0].Action, "--print, and submit it elsewhere")
 
 		exiting := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_exiting"}}}
 		h.node.Must(fsmpb.NewCommand(exiting))
 		require.Equal(h, "included", state())
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -254,7 +254,7 @@ func TestSlowRejectionDropsTheExit(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.RaiseFeatureLevel()
-		key := h.held("web", "u1", 1).Keys[0]
+		key := h.assignKeys("web", "u1", 1).Keys[0]
 		h.change(func(c *api.Config) {
 			c.Validators.Beacon = slowlyRejectingBeacon{&fakeBeacon{validator: activeValidator()}}
 			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-24 * time.Hour), SlotsPerEpoch: 32, SecondsPerSlot: 12}

@@ -23,12 +23,12 @@ func TestSyncItemNamesItsKeyAndAsksOnlyForAMissingPod(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		w := newAlarmWorld(h)
 		w.stopLeader()
-		report := h.reporting()
+		report := h.reportSetter()
 		key := fmt.Sprintf("%#x", simKey(0))
 		itemWith := func(failing int64) wire.AttentionItem {
 			g := beacon.Group{Holder: beacon.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
 			report(overview.Report{Chain: &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: []beacon.Group{g}}})
-			return h.needs("duties-missed")[0]
+			return h.requireAttention("duties-missed")[0]
 		}
 		require.Regexp(h, key+" missed most of its messages, as did 2 other keys.$", itemWith(3).Text)
 

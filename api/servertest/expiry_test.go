@@ -70,34 +70,34 @@ func TestTokenOfAPodIsAnnouncedAndExtended(t *testing.T) {
 		token := h.tokenOfPod("v1")
 		id := idOfToken(token)
 		expires := time.Now().Add(90 * oneDay)
-		h.pass(75*oneDay - time.Second)
-		h.needs("")
+		h.advance(75*oneDay - time.Second)
+		h.requireAttention("")
 		require.Zero(h, h.metric("token_expiry_timestamp_seconds", id))
-		h.pass(time.Second)
-		it := h.needs("token-expiring", h.limited(access.RoleViewer, []string{"staking"}, nil))[0]
+		h.advance(time.Second)
+		it := h.requireAttention("token-expiring", h.limitedToken(access.RoleViewer, []string{"staking"}, nil))[0]
 		require.Equal(h, "Token of-v1 of pod staking/v1 expires soon", it.Title)
 		require.Equal(h, "keysteward tokens extend "+id, it.Command)
 		require.InDelta(h, expires.Unix(), h.metric("token_expiry_timestamp_seconds", id), 0)
-		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 
-		h.pass(15 * oneDay)
-		require.Contains(h, h.needs("token-expiring")[0].Title, "has expired")
-		require.ErrorContains(h, h.askSigner(bearing(token)), "token of-v1 of pod staking/v1 expired at "+
+		h.advance(15 * oneDay)
+		require.Contains(h, h.requireAttention("token-expiring")[0].Title, "has expired")
+		require.ErrorContains(h, h.askSigner(withBearer(token)), "token of-v1 of pod staking/v1 expired at "+
 			expires.UTC().Format(time.RFC3339)+": an admin can extend it with keysteward tokens extend "+id)
-		h.needs("token-expired")
+		h.requireAttention("token-expired")
 		require.Contains(h, h.get("/ui/overview").Body.String(), "Token of-v1 of pod staking/v1 has expired")
 
 		extension := wire.TokenExtension{IDs: []string{id}, Expires: time.Now().Add(60 * oneDay)}
 		extended := read[wire.TokenList](h.T, h.extend(extension))
 		require.WithinDuration(h, time.Now(), extended.Tokens[0].Extended, time.Second)
-		require.NoError(h, h.askSigner(bearing(token)))
-		h.pass(50*oneDay - time.Second)
+		require.NoError(h, h.askSigner(withBearer(token)))
+		h.advance(50*oneDay - time.Second)
 		require.Equal(h, extended, read[wire.TokenList](h.T, h.extend(extension)), "a repetition changes nothing")
-		h.needs("")
-		h.pass(time.Minute)
-		h.needs("token-expiring")
-		h.pass(30 * oneDay)
-		h.needs("") // No pod has missed it for a third of its life.
+		h.requireAttention("")
+		h.advance(time.Minute)
+		h.requireAttention("token-expiring")
+		h.advance(30 * oneDay)
+		h.requireAttention("") // No pod has missed it for a third of its life.
 	})
 }
 
@@ -107,38 +107,38 @@ func TestTokensOfPodsShareAnItem(t *testing.T) {
 		for i := range 7 {
 			h.tokenOfPod(fmt.Sprint("v", i))
 		}
-		h.pass(80 * oneDay)
-		items := h.needs("token-expiring")
+		h.advance(80 * oneDay)
+		items := h.requireAttention("token-expiring")
 		require.Len(h, items, 1)
 		require.Contains(h, items[0].Text, "of-v0, of-v1, of-v2, of-v3, of-v4 and 2 more")
 		require.Equal(h, "keysteward tokens extend --all-pods --namespace staking", items[0].Command)
 		h.node.restored()
-		h.needs("restore-unconfirmed")
+		h.requireAttention("restore-unconfirmed")
 	})
 }
 
 func TestOnlyLongLivedTokensInUseAreAnnounced(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		use := func(token string) { require.Equal(h, http.StatusOK, h.get("/v1/cluster", bearing(token)).Code) }
+		use := func(token string) { require.Equal(h, http.StatusOK, h.get("/v1/cluster", withBearer(token)).Code) }
 		expires := time.Now().Add(90 * oneDay)
 		h.state("unused", access.RoleViewer, expires)
 		use(h.state("abandoned", access.RoleViewer, expires))
 		monthly := h.state("monthly", access.RoleViewer, expires, "team")
 		login := h.state("login", access.RoleAdmin, time.Now().Add(12*time.Hour))
-		h.pass(11 * time.Hour)
+		h.advance(11 * time.Hour)
 		use(login)
-		h.needs("")
-		h.pass(60 * oneDay)
+		h.requireAttention("")
+		h.advance(60 * oneDay)
 		use(monthly)
-		h.pass(15 * oneDay)
-		items := h.needs("token-expiring")
+		h.advance(15 * oneDay)
+		items := h.requireAttention("token-expiring")
 		require.Len(h, items, 1)
 		require.Equal(h, "Token monthly expires soon", items[0].Title)
-		h.needs("token-expiring", bearing(monthly))
-		h.needs("", h.limited(access.RoleViewer, []string{"team"}, nil))
+		h.requireAttention("token-expiring", withBearer(monthly))
+		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"team"}, nil))
 		h.revoke(monthly)
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -153,9 +153,9 @@ func TestTokenOfTheFileIsAnnounced(t *testing.T) {
 		tokens, err := access.OpenTokens(file, nil)
 		require.NoError(h, err)
 		h.change(func(c *api.Config) { c.Access.Tokens = tokens })
-		require.Empty(h, h.overview(bearing(token)).Attention.Items)
-		h.pass(oneDay)
-		it := h.overview(bearing(token)).Attention.Items[0]
+		require.Empty(h, h.overview(withBearer(token)).Attention.Items)
+		h.advance(oneDay)
+		it := h.overview(withBearer(token)).Attention.Items[0]
 		require.Contains(h, it.Action, "--token-hashes")
 		require.Empty(h, it.Command)
 	})
@@ -165,9 +165,9 @@ func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("ci", access.RoleViewer, time.Now().Add(90*oneDay))
-		h.pass(80 * oneDay)
+		h.advance(80 * oneDay)
 		reports, _ := h.withReports(overview.Report{}, http.NotFound)
-		h.get("/v1/cluster", bearing(token))
+		h.get("/v1/cluster", withBearer(token))
 		// In each round a node without memory hears only from the node of the round before.
 		for range 2 {
 			w := httptest.NewRecorder()
@@ -182,9 +182,9 @@ func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
 				}
 				_ = json.NewEncoder(w).Encode(other)
 			})
-			h.needs("")
+			h.requireAttention("")
 			exchange()
-			h.needs("token-expiring")
+			h.requireAttention("token-expiring")
 		}
 	})
 }
@@ -193,14 +193,14 @@ func TestUnservedKeysNameTheExpiredToken(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.tokenOfPod("v1", "default")
-		h.pass(90*oneDay + time.Second)
+		h.advance(90*oneDay + time.Second)
 		coverage := []shares.Coverage{{Pool: "default", Unserved: 2}, {Pool: "other", Unserved: 2}}
 		_, exchange := h.withReports(overview.Report{Coverage: coverage}, http.NotFound)
 		exchange()
-		h.pass(time.Minute)
-		require.Contains(h, h.needs("keys-unserved token-expiring")[0].Action, "add pods", "no pod sends the token")
-		require.Error(h, h.askSigner(bearing(token)))
-		items := h.needs("token-expired keys-unserved")
+		h.advance(time.Minute)
+		require.Contains(h, h.requireAttention("keys-unserved token-expiring")[0].Action, "add pods", "no pod sends the token")
+		require.Error(h, h.askSigner(withBearer(token)))
+		items := h.requireAttention("token-expired keys-unserved")
 		require.Equal(h, "Extend the expired token of-v1.", items[1].Action)
 		require.Equal(h, "keysteward tokens extend "+idOfToken(token), items[1].Command)
 		require.Contains(h, items[2].Action, "add pods", "the token is not valid for this pool")
@@ -219,14 +219,14 @@ func TestCertificateOfAValidatorIsAnnounced(t *testing.T) {
 			after time.Duration
 			codes string
 		}{{74 * oneDay, ""}, {oneDay, "client-certificate"}} {
-			h.pass(step.after)
+			h.advance(step.after)
 			require.NoError(h, h.askSigner(as))
 			exchange()
-			h.needs(step.codes)
+			h.requireAttention(step.codes)
 		}
-		h.pass(10 * time.Minute)
+		h.advance(10 * time.Minute)
 		exchange()
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 

@@ -94,8 +94,8 @@ func (n *fakeNode) proposals() int {
 	return len(n.proposed)
 }
 
-// follow makes the node a follower of this leader.
-func (n *fakeNode) follow(leaderID, api string) {
+// becomeFollower makes the node a follower of this leader.
+func (n *fakeNode) becomeFollower(leaderID, api string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.status.IsLeader = false

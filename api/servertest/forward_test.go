@@ -43,7 +43,7 @@ func newForwarder(t *testing.T) *forwarder {
 		c.Access = f.leader.cfg.Access
 	})
 	f.tokens = f.leader.tokens
-	f.node.follow("node-b", "https://b.example:7400")
+	f.node.becomeFollower("node-b", "https://b.example:7400")
 	return f
 }
 
@@ -72,7 +72,7 @@ func TestLeaderAuthenticatesForwardedCallers(t *testing.T) {
 	for _, method := range []string{"token-file", "certificate", "pod"} {
 		f := newForwarder(t)
 		as := map[string]requestOption{
-			"token-file": bearing(f.tokens[access.RoleOperator]), "certificate": certified(access.RoleOperator), "pod": bearing(podToken("a")),
+			"token-file": withBearer(f.tokens[access.RoleOperator]), "certificate": withRoleCertificate(access.RoleOperator), "pod": withBearer(podToken("a")),
 		}
 		w := f.ask("", as[method])
 		require.Equal(t, 202, w.Code, w.Body)
@@ -81,10 +81,10 @@ func TestLeaderAuthenticatesForwardedCallers(t *testing.T) {
 	}
 	f := newForwarder(t)
 	f.leader.change(withPods(nil))
-	require.Equal(t, 401, f.ask("", bearing(podToken("a"))).Code)
-	require.Equal(t, 401, f.ask("", bearing(f.state("revoked-on-the-leader", access.RoleAdmin, time.Time{}))).Code)
+	require.Equal(t, 401, f.ask("", withBearer(podToken("a"))).Code)
+	require.Equal(t, 401, f.ask("", withBearer(f.state("revoked-on-the-leader", access.RoleAdmin, time.Time{}))).Code)
 	require.EqualValues(t, 2, f.sent.Load())
-	require.Equal(t, 403, f.ask("", f.signIn(bearing(f.tokens[access.RoleAdmin])), header(wire.ForwardHeader, "true")).Code)
+	require.Equal(t, 403, f.ask("", f.signIn(withBearer(f.tokens[access.RoleAdmin])), header(wire.ForwardHeader, "true")).Code)
 }
 
 func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
@@ -97,13 +97,13 @@ func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
 		alter(r)
 		return port(r)
 	}
-	operator := bearing(f.tokens[access.RoleOperator])
+	operator := withBearer(f.tokens[access.RoleOperator])
 	for _, alter = range []requestOption{
 		header("Keysteward-Caller", ""), header("Keysteward-Method", http.MethodGet), header("Keysteward-Target", "/v2/projects"),
 	} {
 		require.Equal(t, 307, f.ask("", operator).Code, "a leader that rejects the delegation, as an older one does")
 	}
-	alter = bearing(f.tokens[access.RoleAdmin])
+	alter = withBearer(f.tokens[access.RoleAdmin])
 	require.Equal(t, 202, f.ask("", operator).Code)
 	require.Equal(t, "the-operator", f.leader.lastCaller().GetName())
 }
@@ -114,8 +114,8 @@ func TestFollowerGivesUpOnlyOnReplacedLeader(t *testing.T) {
 		f := newForwarder(t)
 		f.port = inProcess(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }).RoundTrip
 		began := time.Now()
-		time.AfterFunc(10*time.Minute, func() { f.node.follow("node-c", "https://c.example:7400") })
-		requireProblem(t, f.ask("", bearing(podToken("a"))), 503, problem.OutcomeUnknown, "")
+		time.AfterFunc(10*time.Minute, func() { f.node.becomeFollower("node-c", "https://c.example:7400") })
+		requireProblem(t, f.ask("", withBearer(podToken("a"))), 503, problem.OutcomeUnknown, "")
 		require.WithinDuration(t, began.Add(10*time.Minute), time.Now(), 5*time.Second)
 		require.EqualValues(t, 1, f.sent.Load())
 	})
@@ -132,20 +132,20 @@ func TestWaitingPodsLeaveRoomToForward(t *testing.T) {
 		defer cancel()
 		crowd := func() {
 			for range 10 {
-				pods.Go(func() { f.ask("?wait=30s", bearing(podToken("a")), within(ctx)) }) //nolint:contextcheck // within passes it
+				pods.Go(func() { f.ask("?wait=30s", withBearer(podToken("a")), withContext(ctx)) }) //nolint:contextcheck // within passes it
 				synctest.Wait()
 			}
 		}
 		crowd()
-		require.Equal(t, 4, f.leader.waiting())
+		require.Equal(t, 4, f.leader.heldRequestCount())
 		require.EqualValues(t, 10, f.sent.Load())
 
 		port := f.port
 		f.port = inProcess(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }).RoundTrip
 		crowd()
 		f.port = port
-		require.Equal(t, 202, f.ask("", certified(access.RoleOperator)).Code)
-		requireProblem(t, f.ask("", bearing(podToken("a"))), 503, problem.Overloaded, "")
+		require.Equal(t, 202, f.ask("", withRoleCertificate(access.RoleOperator)).Code)
+		requireProblem(t, f.ask("", withBearer(podToken("a"))), 503, problem.Overloaded, "")
 	})
 }
 
@@ -205,7 +205,7 @@ func TestFollowerPassesOnHeadersButNoCredentials(t *testing.T) {
 		received <- r.Header
 		f.leader.server.ServeForwarded(w, r)
 	})
-	w := f.ask("", bearing(f.tokens[access.RoleOperator]), header("Cookie", "a=b"), header("User-Agent", "keysteward/1"),
+	w := f.ask("", withBearer(f.tokens[access.RoleOperator]), header("Cookie", "a=b"), header("User-Agent", "keysteward/1"),
 		header("Not-Invented-Yet", "1"), header("Origin", "https://other.example"), header("Keysteward-Target", "/v1/tokens"))
 	require.Equal(t, 202, w.Code, w.Body)
 	got := <-received

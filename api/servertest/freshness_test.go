@@ -41,7 +41,7 @@ func TestNoRouteTrustsOutdatedState(t *testing.T) {
 	t.Parallel()
 	freshness := &fakeFreshness{current: true}
 	h := newHarness(t, freshness.use)
-	token := bearing(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{}))
+	token := withBearer(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{}))
 	session := h.signIn(token)
 	require.Zero(t, freshness.asked, "a current node accepts a valid token alone")
 	freshness.current = false
@@ -60,13 +60,13 @@ func TestStatusWithoutLeader(t *testing.T) {
 	t.Parallel()
 	freshness := &fakeFreshness{}
 	h := newHarness(t, freshness.use)
-	stored := bearing(h.state("ada", access.RoleViewer, time.Time{}))
-	h.node.follow("", "")
+	stored := withBearer(h.state("ada", access.RoleViewer, time.Time{}))
+	h.node.becomeFollower("", "")
 	require.Equal(t, 200, h.get("/v1/overview").Code, "the token file does not depend on the state")
 	requireProblem(t, h.get("/v1/overview", stored), 503, problem.NoLeader, "")
 	freshness.wasCurrent = true
 	require.Equal(t, 200, h.get("/v1/overview", stored).Code)
-	requireProblem(t, h.get("/v1/overview", bearing("kst_perhaps_new")), 503, problem.NoLeader, "")
+	requireProblem(t, h.get("/v1/overview", withBearer("kst_perhaps_new")), 503, problem.NoLeader, "")
 }
 
 func TestLeaderJudgesUnknownTokensWithinLimits(t *testing.T) {
@@ -74,15 +74,15 @@ func TestLeaderJudgesUnknownTokensWithinLimits(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		freshness := &fakeFreshness{current: true, leader: newHarness(h.T)}
 		h.change(freshness.use)
-		created := bearing(freshness.leader.state("new", access.RoleViewer, time.Time{}))
+		created := withBearer(freshness.leader.state("new", access.RoleViewer, time.Time{}))
 		for range wrongTokens + 1 {
 			require.Equal(h, 200, h.get("/v1/session", h.signIn(created)).Code)
 		}
 		freshness.asked = 0
 		for range wrongTokens {
-			require.Equal(h, 401, h.get("/v1/session", bearing("kst_wrong")).Code)
+			require.Equal(h, 401, h.get("/v1/session", withBearer("kst_wrong")).Code)
 		}
-		require.Equal(h, 429, h.get("/v1/session", bearing("kst_wrong")).Code)
+		require.Equal(h, 429, h.get("/v1/session", withBearer("kst_wrong")).Code)
 		require.Equal(h, wrongTokens, freshness.asked)
 	})
 }
@@ -92,12 +92,12 @@ func TestNodeThatIsElectedMeanwhileJudgesAgain(t *testing.T) {
 	h := newHarness(t)
 	token := h.state("ada", access.RoleAdmin, time.Time{})
 	leading := h.node.Status()
-	h.node.follow("", "")
+	h.node.becomeFollower("", "")
 	h.node.onBarrier = func(context.Context) error {
 		h.node.onBarrier = nil
 		h.node.status = leading
 		h.revoke(token)
 		return nil
 	}
-	require.Equal(t, 401, h.get("/v1/tokens", bearing(token)).Code)
+	require.Equal(t, 401, h.get("/v1/tokens", withBearer(token)).Code)
 }

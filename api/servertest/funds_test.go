@@ -51,7 +51,7 @@ func TestPoolOnly(t *testing.T) {
 	h := seeded(t)
 	waits := h.allocate("web-1", "uid-1", 2, "")
 	require.Equal(t, http.StatusAccepted, waits.Code)
-	h.held("web-0", "uid-1", 2)
+	h.assignKeys("web-0", "uid-1", 2)
 
 	h.change(func(c *api.Config) { c.Validators.PoolOnly = true })
 	requireProblem(t, h.allocate("web-2", "uid-1", 1, "?wait=30s"), http.StatusConflict, problem.PoolShort, "")

@@ -61,9 +61,9 @@ func FuzzRoutes(f *testing.F) {
 		h.node.proposed = nil
 		switch fuzzNodes[int(kind)%len(fuzzNodes)] {
 		case "follower":
-			h.node.follow("node-b", "https://b.example:7400")
+			h.node.becomeFollower("node-b", "https://b.example:7400")
 		case "no leader":
-			h.node.follow("", "")
+			h.node.becomeFollower("", "")
 		case "sealed":
 			h.sealer.seal("no key")
 		}
@@ -77,9 +77,9 @@ func (h *harness) sendAs(caller access.Role, r *http.Request) {
 	case "":
 	case "certificate":
 		r.Header.Del("Authorization")
-		certified(access.RoleViewer)(r)
+		withRoleCertificate(access.RoleViewer)(r)
 	default:
-		bearing(h.tokens[caller])(r)
+		withBearer(h.tokens[caller])(r)
 	}
 }
 

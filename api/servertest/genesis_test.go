@@ -41,10 +41,10 @@ func (h *harness) confirmOnlyKey(fields string) (after *fsmpb.Key) {
 
 func TestBeforeGenesisChosenKeysSkipTheCheckAndTheWait(t *testing.T) {
 	t.Parallel()
-	imported := func(h *harness) { h.imports(foreign(h.T, 1)...) }
+	imported := func(h *harness) { h.imports(foreignKeys(h.T, 1)...) }
 	adopted := func(h *harness) { h.node.AdoptKey(testSeed(), 4) }
 	hasSigned := func(h *harness) {
-		secret := foreign(h.T, 1)[0]
+		secret := foreignKeys(h.T, 1)[0]
 		h.imports(secret)
 		pubkey := secret.PublicKey()
 		history := &fsmpb.SigningHistory{Pubkey: pubkey[:], Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5}}
@@ -82,23 +82,23 @@ func TestCheckOnAChainWithoutBlocksAlsoNamesTheBeaconNode(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
-		report := h.reporting()
+		report := h.reportSetter()
 		standsStill := func(head uint64) {
 			report(overview.Report{
 				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
 				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: head, Overdue: true}},
 			})
-			h.pass(time.Minute)
+			h.advance(time.Minute)
 		}
 		standsStill(90)
-		h.needs("beacon-node")
+		h.requireAttention("beacon-node")
 		standsStill(0)
-		require.NotContains(h, h.needs("beacon-node chain-without-blocks")[1].Action, "--without-chain-check", "no check waits")
+		require.NotContains(h, h.requireAttention("beacon-node chain-without-blocks")[1].Action, "--without-chain-check", "no check waits")
 
-		h.imports(foreign(h.T, 1)...)
+		h.imports(foreignKeys(h.T, 1)...)
 		h.confirmOnlyKey("")
 		standsStill(90)
-		items := h.needs("beacon-node chain-without-blocks")
+		items := h.requireAttention("beacon-node chain-without-blocks")
 		require.Regexp(h, "may have no blocks.*has peers", items[0].Action)
 		it := items[1]
 		require.Contains(h, it.Text, "no blocks after slot 90")
@@ -110,13 +110,13 @@ func TestWaitAfterARestoreExplainsAChainWithoutBlocks(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.checkingActivity(false)
-		report := h.reporting()
+		report := h.reportSetter()
 		standsStill := func() {
 			report(overview.Report{
 				BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Behind: true}},
 				Chain:          &beacon.Summary{Standstill: &beacon.Standstill{Head: 90, Overdue: true}},
 			})
-			h.pass(time.Minute)
+			h.advance(time.Minute)
 		}
 		h.change(func(c *api.Config) { c.Overview.Epoch = 384 * time.Second })
 		h.node.Clock = func() int64 { return time.Now().UnixMilli() }
@@ -124,28 +124,28 @@ func TestWaitAfterARestoreExplainsAChainWithoutBlocks(t *testing.T) {
 		const confirmation = `{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":true}`
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmation).Code)
 		standsStill()
-		require.Contains(h, h.needs("beacon-node chain-without-blocks")[1].Action, "within three epochs")
+		require.Contains(h, h.requireAttention("beacon-node chain-without-blocks")[1].Action, "within three epochs")
 
-		h.pass(20 * time.Minute)
+		h.advance(20 * time.Minute)
 		standsStill()
-		h.needs("beacon-node")
+		h.requireAttention("beacon-node")
 	})
 }
 
 func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		report := h.reporting()
+		report := h.reportSetter()
 		genesis := time.Now().Add(time.Hour)
 		h.change(func(c *api.Config) { c.Overview.Genesis = genesis })
 		report(overview.Report{
 			Coverage: []shares.Coverage{{Pool: "default", Unserved: 4}}, Chain: &beacon.Summary{Standstill: &beacon.Standstill{}},
 		})
-		h.pass(59 * time.Minute)
-		h.needs("")
+		h.advance(59 * time.Minute)
+		h.requireAttention("")
 		require.True(h, genesis.Equal(h.overview().Chain.StartsAt))
-		h.pass(2 * time.Minute)
-		h.needs("keys-unserved")
+		h.advance(2 * time.Minute)
+		h.requireAttention("keys-unserved")
 		require.Zero(h, h.overview().Chain.StartsAt)
 	})
 }
@@ -153,20 +153,20 @@ func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
 func TestResetIsOneItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		report := h.reporting()
+		report := h.reportSetter()
 		odd := []beacon.NodeGenesis{{Host: "a:5052", Time: 200}}
 		report(overview.Report{
 			OtherGenesis:   &beacon.OtherGenesis{Expected: 100, Nodes: odd},
 			BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "another network"}},
 		})
-		h.pass(time.Minute)
-		require.Contains(h, h.needs("network-reset")[0].Text, "a:5052 has 200. Such a beacon node is not used.")
+		h.advance(time.Minute)
+		require.Contains(h, h.requireAttention("network-reset")[0].Text, "a:5052 has 200. Such a beacon node is not used.")
 
 		report(overview.Report{
 			OtherGenesis: &beacon.OtherGenesis{Expected: 100, Nodes: odd, All: true, Stops: true},
 			Failing:      map[string]string{node.NetworkCheck: "reset"}, Chain: &beacon.Summary{Problem: "the head is old"},
 		})
-		it := h.needs("network-reset")[0]
+		it := h.requireAttention("network-reset")[0]
 		require.Equal(h, "The network was reset", it.Title)
 		require.Contains(h, it.Action, "new cluster")
 	})

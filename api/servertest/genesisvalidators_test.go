@@ -23,13 +23,13 @@ func TestGenesisValidatorsNeedAttentionUntilTheyAreRetired(t *testing.T) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{
 			Found: []*fsmpb.FoundKey{{Pubkey: keys[0], Index: 64, Stake: stake}},
 		}))
-		require.Contains(h, h.needs("keys-unconfirmed")[0].Text, "1 genesis validator")
+		require.Contains(h, h.requireAttention("keys-unconfirmed")[0].Text, "1 genesis validator")
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 			Pubkeys: keys, Reason: fsm.RetiredOperator, Detail: "another team", Force: true,
 		}))
 		h.observeStatus(keys[0], "active_slashed")
-		h.pass(time.Minute)
-		h.needs("")
+		h.advance(time.Minute)
+		h.requireAttention("")
 	})
 }
 
@@ -47,24 +47,24 @@ func TestSeedStatusSaysIfGenesisValidatorsAreUnseen(t *testing.T) {
 func TestStatusSaysThatTheSearchNeedsAnExecutionClient(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		report := h.reporting()
+		report := h.reportSetter()
 		after := func(network string, withoutExecution bool) {
 			h.change(func(c *api.Config) { c.Overview.Network = network })
 			report(overview.Report{WithoutExecution: withoutExecution})
 			h.overview()
-			h.pass(time.Minute)
+			h.advance(time.Minute)
 		}
 		after("", true)
-		h.needs("")
+		h.requireAttention("")
 		after("custom", false)
-		h.needs("")
+		h.requireAttention("")
 		after("custom", true)
-		require.Contains(h, h.needs("seed-unsearched")[0].Action, "--execution-rpc")
+		require.Contains(h, h.requireAttention("seed-unsearched")[0].Action, "--execution-rpc")
 
 		stake := &fsmpb.Stake{TxHash: make([]byte, 32), Credentials: make([]byte, 32)}
 		h.node.Must(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{
 			Found: []*fsmpb.FoundKey{{Pubkey: pubkeys(64, 1)[0], Index: 64, Stake: stake}},
 		}))
-		require.Contains(h, h.needs("keys-unconfirmed")[0].Text, "without an execution client")
+		require.Contains(h, h.requireAttention("keys-unconfirmed")[0].Text, "without an execution client")
 	})
 }

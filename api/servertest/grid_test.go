@@ -105,7 +105,7 @@ func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		w := newGridWorld(h)
 		for _, namespace := range []string{"ns", "other"} {
-			limited := w.limited(access.RoleViewer, []string{namespace}, nil)
+			limited := w.limitedToken(access.RoleViewer, []string{namespace}, nil)
 			require.Zero(t, w.overview(limited).Grid, "the pool's row counts the keys of others")
 			for _, query := range []string{"", "?pool=main", "?namespace=ns&pod=a"} {
 				require.Zero(t, w.grid(query, limited), query)
@@ -114,7 +114,7 @@ func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
 		w.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{simKey(0)}, Reason: "operator", Detail: "test", Force: true}))
 		query := fmt.Sprintf("?key=0x%x", simKey(0))
 		require.Contains(t, w.grid(query).Rows[0].Summary, "done")
-		stranger := w.limited(access.RoleViewer, []string{"third"}, nil)
+		stranger := w.limitedToken(access.RoleViewer, []string{"third"}, nil)
 		require.NotContains(t, w.get("/v1/epochs"+query, stranger).Body.String(), "done")
 	})
 }
@@ -122,9 +122,9 @@ func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
 func TestPodsWithKeystoresHaveOnlyTheChainsResults(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		key := h.held("good", "u1", 2).Keys[0]
-		h.held("bad", "u2", 2)
-		h.held("absent", "u3", 1)
+		key := h.assignKeys("good", "u1", 2).Keys[0]
+		h.assignKeys("bad", "u2", 2)
+		h.assignKeys("absent", "u3", 1)
 		genesis := time.Now().Add(-100 * mainnetEpoch)
 		group := func(pod string, attested int64) beacon.Group {
 			holder := beacon.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
@@ -139,7 +139,7 @@ func TestPodsWithKeystoresHaveOnlyTheChainsResults(t *testing.T) {
 			c.Overview = overview.Config{Reports: reports, Genesis: genesis, Epoch: mainnetEpoch}
 		})
 		h.collectReports()
-		h.pass(4*mainnetEpoch + time.Minute)
+		h.advance(4*mainnetEpoch + time.Minute)
 		for query, cells := range map[string]string{
 			"?namespace=default&pod=good":   "done:chain done:chain running running",
 			"?namespace=default&pod=bad":    "partly:chain partly:chain running running",
@@ -153,15 +153,15 @@ func TestPodsWithKeystoresHaveOnlyTheChainsResults(t *testing.T) {
 		require.Len(t, worst.Rows, 1)
 		require.Equal(t, "bad", worst.Rows[0].Object.Name)
 		require.Len(t, worst.Rows[0].Cells, 64)
-		require.Len(t, h.grid("", h.limited(access.RoleViewer, []string{"default"}, nil)).Rows, 3)
-		require.Zero(t, h.grid("", h.limited(access.RoleViewer, []string{"other"}, nil)))
+		require.Len(t, h.grid("", h.limitedToken(access.RoleViewer, []string{"default"}, nil)).Rows, 3)
+		require.Zero(t, h.grid("", h.limitedToken(access.RoleViewer, []string{"other"}, nil)))
 	})
 }
 
 func TestGridNeedsAClockAndValidParameters(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web", "u1", 1)
+	h.assignKeys("web", "u1", 1)
 	require.Zero(t, h.grid(""))
 	for _, limit := range []string{"0", "1001", "many"} {
 		requireProblem(t, h.get("/v1/epochs?limit="+limit), 400, problem.InvalidField, "limit")

@@ -144,7 +144,7 @@ func header(name, value string) requestOption {
 	return func(r *http.Request) { r.Header.Set(name, value) }
 }
 
-func within(ctx context.Context) requestOption {
+func withContext(ctx context.Context) requestOption {
 	return func(r *http.Request) { *r = *r.WithContext(ctx) }
 }
 
@@ -188,8 +188,8 @@ func (h *harness) post(body wire.AllocationRequest, query string, options ...req
 	return h.do(access.RoleOperator, http.MethodPost, "/v1/allocations"+query, string(data), options...)
 }
 
-// held assigns keys to a pod, including their deposits.
-func (h *harness) held(pod, uid string, keys int64) wire.Allocation {
+// assignKeys assigns keys to a pod, including their deposits.
+func (h *harness) assignKeys(pod, uid string, keys int64) wire.Allocation {
 	h.Helper()
 	require.Equal(h, http.StatusAccepted, h.allocate(pod, uid, keys, "").Code)
 	h.node.finish()
@@ -222,11 +222,13 @@ func requireProblem(t *testing.T, w *httptest.ResponseRecorder, status int, k pr
 	return p
 }
 
-// refused is the number of denied requests by reason.
-func (h *harness) refused(reason string) float64 { return h.metric("refused_callers_total", reason) }
+// deniedCount is the number of denied requests by reason.
+func (h *harness) deniedCount(reason string) float64 {
+	return h.metric("refused_callers_total", reason)
+}
 
-// waiting is the number of held requests.
-func (h *harness) waiting() int { return int(h.metric("http_held_requests", "")) }
+// heldRequestCount is the number of held requests.
+func (h *harness) heldRequestCount() int { return int(h.metric("http_held_requests", "")) }
 
 func (h *harness) connections() int { return int(h.metric("http_connections", "")) }
 

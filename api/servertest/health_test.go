@@ -23,8 +23,8 @@ func (h *harness) health(query string, as ...requestOption) []wire.ObjectHealth 
 	return read[wire.HealthList](h.T, h.get("/v1/health?"+query, as...)).Objects
 }
 
-// is checks the state of the first object of a query, and the codes of its items.
-func (h *harness) is(query string, state wire.HealthState, codes ...string) wire.Health {
+// requireHealth checks the state of the first object of a query, and the codes of its items.
+func (h *harness) requireHealth(query string, state wire.HealthState, codes ...string) wire.Health {
 	h.Helper()
 	got := h.health(query)[0].Health
 	require.Equal(h, state, got.State, "%s: %+v", query, got)
@@ -70,7 +70,7 @@ func (h *harness) withChainClock(summary func() *beacon.Summary) {
 		c.Overview = overview.Config{Reports: reports, Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
 	})
 	h.collectReports()
-	h.pass(time.Second)
+	h.advance(time.Second)
 }
 
 func noSummary() *beacon.Summary { return nil }
@@ -84,32 +84,32 @@ func TestHealthFollowsTheLifeOfAPod(t *testing.T) {
 		each := func(state wire.HealthState, codes ...string) (last wire.Health) {
 			h.Helper()
 			for _, query := range all {
-				last = h.is(query, state, codes...)
+				last = h.requireHealth(query, state, codes...)
 			}
 			return last
 		}
 		each(wire.HealthStateWaiting)
-		h.pass(3 * time.Second)
+		h.advance(3 * time.Second)
 		h.signed(a, 100*32)
-		h.pass(3 * time.Second)
+		h.advance(3 * time.Second)
 		each(wire.HealthStateWorking)
-		require.WithinDuration(h, time.Now(), h.is(webPod, wire.HealthStateWorking).Since, 4*time.Second)
+		require.WithinDuration(h, time.Now(), h.requireHealth(webPod, wire.HealthStateWorking).Since, 4*time.Second)
 
-		h.pass(3 * mainnetEpoch)
+		h.advance(3 * mainnetEpoch)
 		died := each(wire.HealthStateFailing, "duties-missed")
 		require.WithinDuration(h, h.cfg.Overview.Genesis.Add(101*mainnetEpoch), died.Since, 0)
 
 		h.pause(`{"all":true}`)
-		h.pass(mainnetEpoch)
+		h.advance(mainnetEpoch)
 		require.Equal(h, "Paused by the-operator: migration.", each(wire.HealthStatePaused, "signing-paused").Reason)
 		h.do(access.RoleAdmin, http.MethodPost, "/v1/signing/resume", `{"targets":{"all":true}}`)
-		h.pass(mainnetEpoch)
+		h.advance(mainnetEpoch)
 		each(wire.HealthStateWaiting)
-		h.pass(2 * mainnetEpoch)
+		h.advance(2 * mainnetEpoch)
 		each(wire.HealthStateFailing, "duties-missed")
 
 		h.release("default", "web", a.Fence, "")
-		h.is("key="+a.Keys[0], wire.HealthStateIdle)
+		h.requireHealth("key="+a.Keys[0], wire.HealthStateIdle)
 	})
 }
 
@@ -119,13 +119,13 @@ func TestKeyThatAttestsWorksInAPodThatMissesDuties(t *testing.T) {
 		h.withChainClock(noSummary)
 		a := h.remoteKeys("web", "u1", 2)
 		h.signed(a, 100*32)
-		h.pass(3 * mainnetEpoch)
+		h.advance(3 * mainnetEpoch)
 		first := a
 		first.Keys = a.Keys[:1]
 		h.signed(first, 103*32)
-		require.Equal(h, "1 of 2 validators misses duties.", h.is(webPod, wire.HealthStateDegraded, "duties-missed").Reason)
-		h.is("key="+a.Keys[0], wire.HealthStateWorking)
-		h.is("key="+a.Keys[1], wire.HealthStateFailing, "duties-missed")
+		require.Equal(h, "1 of 2 validators misses duties.", h.requireHealth(webPod, wire.HealthStateDegraded, "duties-missed").Reason)
+		h.requireHealth("key="+a.Keys[0], wire.HealthStateWorking)
+		h.requireHealth("key="+a.Keys[1], wire.HealthStateFailing, "duties-missed")
 	})
 }
 
@@ -133,24 +133,24 @@ func TestWhatIsNotSeenIsNotWorking(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
-		files := h.held("files", "u0", 1)
+		files := h.assignKeys("files", "u0", 1)
 		h.remoteKeys("unused", "u2", 1)
 		a := h.remoteKeys("web", "u1", 1)
-		h.pass(3 * mainnetEpoch)
+		h.advance(3 * mainnetEpoch)
 		h.signed(a, 103*32)
-		h.is(webPod, wire.HealthStateWorking)
+		h.requireHealth(webPod, wire.HealthStateWorking)
 		for _, query := range []string{"namespace=default&pod=files", "namespace=default&pod=unused", "key=" + files.Keys[0], defaultPool} {
-			h.is(query, wire.HealthStateUnknown)
+			h.requireHealth(query, wire.HealthStateUnknown)
 		}
 		h.pause(`{"all":true}`)
-		h.is("namespace=default&pod=files", wire.HealthStateUnknown) // No pause stops a keystore.
+		h.requireHealth("namespace=default&pod=files", wire.HealthStateUnknown) // No pause stops a keystore.
 	})
 }
 
 func TestChainDecidesOnKeystoresAndOverridesSignatures(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		files := h.held("files", "u0", 1)
+		files := h.assignKeys("files", "u0", 1)
 		a := h.remoteKeys("web", "u1", 1)
 		for i, key := range slices.Concat(files.Keys, a.Keys) {
 			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
@@ -167,11 +167,11 @@ func TestChainDecidesOnKeystoresAndOverridesSignatures(t *testing.T) {
 		summary := &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: groups}
 		h.withChainClock(func() *beacon.Summary { return summary })
 		h.signed(a, 100*32)
-		h.is("key="+files.Keys[0], wire.HealthStateWorking)
-		h.is("key="+a.Keys[0], wire.HealthStateFailing, "duties-missed")
-		h.is(defaultPool, wire.HealthStateDegraded, "duties-missed")
-		h.pass(5 * mainnetEpoch)
-		h.is("key="+files.Keys[0], wire.HealthStateUnknown)
+		h.requireHealth("key="+files.Keys[0], wire.HealthStateWorking)
+		h.requireHealth("key="+a.Keys[0], wire.HealthStateFailing, "duties-missed")
+		h.requireHealth(defaultPool, wire.HealthStateDegraded, "duties-missed")
+		h.advance(5 * mainnetEpoch)
+		h.requireHealth("key="+files.Keys[0], wire.HealthStateUnknown)
 	})
 }
 
@@ -180,12 +180,12 @@ func TestHealthHasItemsThatHaveAStandIn(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
 		h.signed(h.remoteKeys("web", "u1", 1), 100*32)
-		h.node.follow("", "")
-		h.pass(time.Minute)
-		h.is(webPod, wire.HealthStateFailing, "no-leader")
-		h.pass(4 * mainnetEpoch)
-		h.needs("no-leader")
-		h.is(webPod, wire.HealthStateFailing, "no-leader", "duties-missed")
+		h.node.becomeFollower("", "")
+		h.advance(time.Minute)
+		h.requireHealth(webPod, wire.HealthStateFailing, "no-leader")
+		h.advance(4 * mainnetEpoch)
+		h.requireAttention("no-leader")
+		h.requireHealth(webPod, wire.HealthStateFailing, "no-leader", "duties-missed")
 	})
 }
 
@@ -206,16 +206,16 @@ func TestHealthOfTwins(t *testing.T) {
 	scenario("a twin's votes do not make a pod healthy", func(w *twinWorld, first, _ *twin) {
 		first.noBeaconNode = true
 		w.run(3)
-		w.is(firstPod, wire.HealthStateFailing, "pod-failed")
+		w.requireHealth(firstPod, wire.HealthStateFailing, "pod-failed")
 		require.Zero(w, w.health(firstPod)[0].LastSigned)
-		w.is(secondPod, wire.HealthStateWorking)
-		w.is(pool, wire.HealthStateDegraded, "pod-failed")
-		w.is(key, wire.HealthStateWorking)
+		w.requireHealth(secondPod, wire.HealthStateWorking)
+		w.requireHealth(pool, wire.HealthStateDegraded, "pod-failed")
+		w.requireHealth(key, wire.HealthStateWorking)
 		w.changeLeader()
 		w.chain.change(func() { w.ofSigner.Coverage = nil })
-		w.pass(3 * time.Second)
-		w.is(firstPod, wire.HealthStateFailing)
-		w.is(secondPod, wire.HealthStateWorking)
+		w.advance(3 * time.Second)
+		w.requireHealth(firstPod, wire.HealthStateFailing)
+		w.requireHealth(secondPod, wire.HealthStateWorking)
 	})
 	scenario("all pods fail", func(w *twinWorld, first, second *twin) {
 		first.noBeaconNode = true
@@ -228,12 +228,12 @@ func TestHealthOfTwins(t *testing.T) {
 	scenario("pauses", func(w *twinWorld, _, _ *twin) {
 		w.pause(`{"pods":["ns/first"]}`)
 		w.run(1)
-		w.is(firstPod, wire.HealthStatePaused, "signing-paused")
-		w.is(pool, wire.HealthStateDegraded, "signing-paused")
-		w.is(key, wire.HealthStateWorking)
+		w.requireHealth(firstPod, wire.HealthStatePaused, "signing-paused")
+		w.requireHealth(pool, wire.HealthStateDegraded, "signing-paused")
+		w.requireHealth(key, wire.HealthStateWorking)
 		w.pause(`{"pods":["ns/second"]}`)
-		w.is(pool, wire.HealthStatePaused, "signing-paused", "signing-paused")
-		w.is(key, wire.HealthStatePaused, "signing-paused")
+		w.requireHealth(pool, wire.HealthStatePaused, "signing-paused", "signing-paused")
+		w.requireHealth(key, wire.HealthStatePaused, "signing-paused")
 	})
 }
 
@@ -241,8 +241,8 @@ func TestCallersWithLimitsLearnNoHealthOfOthers(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := "key=" + h.remoteKeys("web", "u1", 1).Keys[0]
-	own := h.limited(access.RoleViewer, []string{"default"}, nil)
-	other := h.limited(access.RoleViewer, []string{"other"}, nil)
+	own := h.limitedToken(access.RoleViewer, []string{"default"}, nil)
+	other := h.limitedToken(access.RoleViewer, []string{"other"}, nil)
 	h.pause(`{"pools":["default"]}`)
 	for _, query := range []string{"", webPod, defaultPool, key} {
 		require.Empty(t, h.health(query, other), query)

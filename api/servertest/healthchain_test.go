@@ -52,10 +52,10 @@ func TestHealthOfSharedKeysThatStopRaisesAnItemWithoutTheChain(t *testing.T) {
 func TestHealthOfAKeyUsesItsOwnResultsOnTheChain(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		keys := h.held("web", "u1", 2).Keys
+		keys := h.assignKeys("web", "u1", 2).Keys
 		h.activate(keys[0], 1)
 		h.activate(keys[1], 2)
-		h.pass(4 * mainnetEpoch)
+		h.advance(4 * mainnetEpoch)
 		summary := &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: []beacon.Group{{
 			Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"},
 			Counts: beacon.Counts{Attested: 1, MissedAttestations: 1}, Failing: 1,
@@ -71,10 +71,10 @@ func TestHealthOfAKeyUsesItsOwnResultsOnTheChain(t *testing.T) {
 				return results[index]
 			}
 		})
-		h.is("key="+keys[0], wire.HealthStateWorking)
-		h.is("key="+keys[1], wire.HealthStateFailing, "duties-missed")
+		h.requireHealth("key="+keys[0], wire.HealthStateWorking)
+		h.requireHealth("key="+keys[1], wire.HealthStateFailing, "duties-missed")
 		isForgotten.Store(true)
-		h.is("key="+keys[0], wire.HealthStateDegraded, "duties-missed")
+		h.requireHealth("key="+keys[0], wire.HealthStateDegraded, "duties-missed")
 	})
 }
 
@@ -83,15 +83,15 @@ func TestHealthOfAFailedPodIsCountedAndOutlastsAnOutage(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.withChainClock(noSummary)
 		h.signed(h.remoteKeys("web", "u1", 1), 100*32)
-		h.pass(6 * mainnetEpoch)
-		before := h.is(webPod, wire.HealthStateFailing, "duties-missed")
+		h.advance(6 * mainnetEpoch)
+		before := h.requireHealth(webPod, wire.HealthStateFailing, "duties-missed")
 		require.Equal(h, 1, read[wire.Overview](h.T, h.get("/v1/overview")).Keys.BrokenPods)
-		h.node.follow("", "")
-		h.pass(2 * mainnetEpoch)
+		h.node.becomeFollower("", "")
+		h.advance(2 * mainnetEpoch)
 		h.node.mu.Lock()
 		h.node.status.LastContact = 2 * mainnetEpoch
 		h.node.mu.Unlock()
-		after := h.is(webPod, wire.HealthStateFailing, "no-leader", "duties-missed")
+		after := h.requireHealth(webPod, wire.HealthStateFailing, "no-leader", "duties-missed")
 		require.Equal(h, before.Reason, after.Reason)
 		require.Equal(h, before.Since, after.Since)
 	})

@@ -30,13 +30,13 @@ func TestHeldRequestOfRevokedToken(t *testing.T) {
 		status int
 	}{
 		"token that is revoked": {
-			func(h *harness) requestOption { return bearing(h.state("ci", access.RoleOperator, time.Time{})) },
+			func(h *harness) requestOption { return withBearer(h.state("ci", access.RoleOperator, time.Time{})) },
 			func(h *harness, as requestOption) { h.revoke(sentToken(as)) },
 			http.StatusUnauthorized,
 		},
 		"token that ends": {
 			func(h *harness) requestOption {
-				return bearing(h.state("ci", access.RoleOperator, time.Now().Add(10*time.Second)))
+				return withBearer(h.state("ci", access.RoleOperator, time.Now().Add(10*time.Second)))
 			},
 			func(*harness, requestOption) { <-time.After(10 * time.Second) },
 			http.StatusUnauthorized,
@@ -52,19 +52,19 @@ func TestHeldRequestOfRevokedToken(t *testing.T) {
 			http.StatusForbidden,
 		},
 		"pod that is deleted": {
-			func(*harness) requestOption { return bearing(podToken("web")) },
+			func(*harness) requestOption { return withBearer(podToken("web")) },
 			func(h *harness, _ requestOption) { delete(h.cfg.Access.PodTokens.(fakePods), "web") },
 			http.StatusUnauthorized,
 		},
 		"pod of another UID": {
-			func(*harness) requestOption { return bearing(podToken("web")) },
+			func(*harness) requestOption { return withBearer(podToken("web")) },
 			func(h *harness, _ requestOption) {
 				h.cfg.Access.PodTokens.(fakePods)["web"] = podtoken.Pod{Namespace: "default", Name: "web-0", UID: "v"}
 			},
 			http.StatusForbidden,
 		},
 		"caller that keeps its permission": {
-			func(h *harness) requestOption { return bearing(h.tokens[access.RoleOperator]) },
+			func(h *harness) requestOption { return withBearer(h.tokens[access.RoleOperator]) },
 			func(*harness, requestOption) { <-time.After(11 * time.Second) },
 			http.StatusOK,
 		},
@@ -75,7 +75,7 @@ func TestHeldRequestOfRevokedToken(t *testing.T) {
 				h := seeded(t, pods)
 				as := c.as(h)
 				noToken := func(r *http.Request) { r.Header.Del("Authorization") }
-				w, _ := holding(t, h, func() {
+				w, _ := whileHeld(t, h, func() {
 					c.ends(h, as)
 					h.node.finish()
 				}, noToken, as)

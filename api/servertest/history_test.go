@@ -72,9 +72,9 @@ func (h *harness) exportHistory(force bool, keys ...string) *signinghistory.File
 func TestImportHistory(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
-	a := h.held("web-0", "uid-1", 2)
+	a := h.assignKeys("web-0", "uid-1", 2)
 	h.release("default", "web-0", a.Fence, "")
-	stranger := foreign(t, 1)[0].PublicKey().String()
+	stranger := foreignKeys(t, 1)[0].PublicKey().String()
 	for range 2 { // repeating is safe
 		got := h.importHistory(historyFile(t, 40, a.Keys[0], stranger), "")
 		require.Equal(t, []wire.ImportedHistory{
@@ -94,7 +94,7 @@ func TestImportHistory(t *testing.T) {
 func TestImportHistoryChecksBothClocks(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")
 	query := func(epochs int) string {
 		return fmt.Sprintf("?time=%d", time.Now().Add(time.Duration(32*epochs)*time.Hour).Unix())
@@ -122,7 +122,7 @@ func TestImportHistoryChecksBothClocks(t *testing.T) {
 func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")
 	h.importHistory(historyFile(t, 40, a.Keys[0]), "")
 	h.node.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{
@@ -140,7 +140,7 @@ func TestHistoryOfKeysWithTheRemoteSigner(t *testing.T) {
 func TestExportHistory(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
-	a := h.held("web-0", "uid-1", 2)
+	a := h.assignKeys("web-0", "uid-1", 2)
 	refused := h.do(access.RoleOperator, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+a.Keys[0]+`"]}`)
 	require.Contains(t, requireProblem(t, refused, http.StatusConflict, problem.KeyInUse, "").Detail, "its holder may still sign")
 	require.Len(t, h.exportHistory(true, a.Keys...).Keys, 2)
@@ -181,7 +181,7 @@ func TestExportedHistoryOfRemoteKeysIsExact(t *testing.T) {
 func TestInvalidHistoriesAreRejected(t *testing.T) {
 	t.Parallel()
 	h := withHistory(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	const path = "/v1/keys/import-history"
 	other := strings.Replace(historyFile(t, 1, a.Keys[0]), "0x01", "0x02", 1)
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict, problem.OtherChain, "")
@@ -193,7 +193,7 @@ func TestInvalidHistoriesAreRejected(t *testing.T) {
 		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", body), http.StatusBadRequest,
 			problem.InvalidField, field)
 	}
-	stranger := foreign(t, 1)[0].PublicKey().String()
+	stranger := foreignKeys(t, 1)[0].PublicKey().String()
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
 		http.StatusNotFound, problem.NotFound, "")
 

@@ -32,8 +32,8 @@ func newPost(t *testing.T, h *harness, data []byte, wait string) *responseRecord
 		header("Content-Type", "application/json"))
 }
 
-// holding sends a request, and calls do while it is held.
-func holding(t *testing.T, h *harness, do func(), options ...requestOption) (*responseRecorder, time.Duration) {
+// whileHeld sends a request, and calls do while it is held.
+func whileHeld(t *testing.T, h *harness, do func(), options ...requestOption) (*responseRecorder, time.Duration) {
 	t.Helper()
 	start := time.Now()
 	answered := make(chan *responseRecorder, 1)
@@ -42,10 +42,10 @@ func holding(t *testing.T, h *harness, do func(), options ...requestOption) (*re
 	}()
 	synctest.Wait()
 	require.Empty(t, answered, "the request is held")
-	require.Equal(t, 1, h.waiting())
+	require.Equal(t, 1, h.heldRequestCount())
 	do()
 	w := <-answered
-	require.Zero(t, h.waiting())
+	require.Zero(t, h.heldRequestCount())
 	return w, time.Since(start)
 }
 
@@ -53,7 +53,7 @@ func TestHeldRequestWakesOnGrant(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		w, took := holding(t, h, h.node.finish)
+		w, took := whileHeld(t, h, h.node.finish)
 		require.Equal(t, http.StatusOK, w.Code)
 		require.Len(t, read[wire.Allocation](t, w).Keys, 2)
 		require.Zero(t, took, "at once")
@@ -65,7 +65,7 @@ func TestHeldRequestEndsAfterItsWait(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		w, took := holding(t, h, func() { h.node.generate() }) // a change, but no grant
+		w, took := whileHeld(t, h, func() { h.node.generate() }) // a change, but no grant
 		require.Equal(t, http.StatusAccepted, w.Code)
 		require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code, "as of the end, not the beginning")
 		require.Equal(t, 30*time.Second, took)
@@ -79,22 +79,22 @@ func TestHeldRequestEndsWhenReasonChanges(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		w, took := holding(t, h, func() {
+		w, took := whileHeld(t, h, func() {
 			h.node.generate()
 			synctest.Wait()
-			require.Equal(t, 1, h.waiting(), "progress does not end the wait")
+			require.Equal(t, 1, h.heldRequestCount(), "progress does not end the wait")
 			h.node.deposit("insufficient-funds", "block 1")
 		})
 		require.Equal(t, http.StatusAccepted, w.Code)
 		require.Equal(t, "insufficient-funds", read[wire.PendingAllocation](t, w).Reason.Code)
 		require.Zero(t, took, "at once")
 
-		w, took = holding(t, h, func() {
+		w, took = whileHeld(t, h, func() {
 			for block := range 5 {
 				<-time.After(time.Second)
 				h.node.deposit("insufficient-funds", fmt.Sprintf("block %d", block+2))
 				synctest.Wait()
-				require.Equal(t, 1, h.waiting(), "the same reason")
+				require.Equal(t, 1, h.heldRequestCount(), "the same reason")
 			}
 			h.node.deposit("", "")
 		})
@@ -108,7 +108,7 @@ func TestHeldRequestEndsWhenSeedIsSet(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
-		w, took := holding(t, h, func() { require.NoError(t, h.node.installSeed("f")) })
+		w, took := whileHeld(t, h, func() { require.NoError(t, h.node.installSeed("f")) })
 		require.Equal(t, "generating", read[wire.PendingAllocation](t, w).Reason.Code)
 		require.Zero(t, took)
 	})
@@ -118,7 +118,7 @@ func TestHeldRequestEndsOnShutdown(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		w, took := holding(t, h, h.server.Stop)
+		w, took := whileHeld(t, h, h.server.Stop)
 		require.Equal(t, http.StatusAccepted, w.Code)
 		require.Zero(t, took)
 		require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "?wait=30s").Code, "no further request is held")
@@ -140,7 +140,7 @@ func TestHeldRequestEndsWithLeadership(t *testing.T) {
 			t.Parallel()
 			timetest.Run(t, func(t *testing.T) {
 				h := seeded(t)
-				w, took := holding(t, h, func() { h.node.follow(c.leader, c.api) })
+				w, took := whileHeld(t, h, func() { h.node.becomeFollower(c.leader, c.api) })
 				require.Equal(t, c.status, w.Code)
 				require.LessOrEqual(t, took, leadershipLooks)
 			})
@@ -153,7 +153,7 @@ func TestHeldRequestEndsOnDisconnect(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		ctx, cancel := context.WithCancel(t.Context())
-		w, took := holding(t, h, cancel, within(ctx))
+		w, took := whileHeld(t, h, cancel, withContext(ctx))
 		require.Equal(t, clientGone, w.Code)
 		require.Zero(t, took)
 	})
@@ -163,7 +163,7 @@ func TestHeldRequestContinuesAfterWithdrawal(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		w, took := holding(t, h, func() {
+		w, took := whileHeld(t, h, func() {
 			require.Equal(t, http.StatusNoContent, h.release("default", "web-0", 0, "").Code)
 			synctest.Wait()
 			h.node.finish()
@@ -177,7 +177,7 @@ func TestTooManyHeldRequests(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, func(c *api.Config) { c.HTTP.MaxHeld = 1 })
-		holding(t, h, func() {
+		whileHeld(t, h, func() {
 			requireProblem(t, h.allocate("web-1", "u", 1, "?wait=5s"), 503, problem.Overloaded, "")
 			require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "").Code, "without wait it is answered")
 			h.node.finish()
@@ -195,7 +195,7 @@ func TestManyHeldRequests(t *testing.T) {
 			go func() { codes <- h.allocate(fmt.Sprintf("web-%d", i), "u", 1, "?wait=1m").Code }()
 		}
 		synctest.Wait()
-		require.Equal(t, 50, h.waiting())
+		require.Equal(t, 50, h.heldRequestCount())
 		h.node.finish()
 		for range 50 {
 			require.Equal(t, http.StatusOK, <-codes)

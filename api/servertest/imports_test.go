@@ -23,8 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// foreign are keys that the test seed does not derive.
-func foreign(t testing.TB, n int) []*validator.SecretKey {
+// foreignKeys are keys that the test seed does not derive.
+func foreignKeys(t testing.TB, n int) []*validator.SecretKey {
 	t.Helper()
 	keys := make([]*validator.SecretKey, n)
 	for i := range keys {
@@ -97,7 +97,7 @@ func (h *harness) confirm(role access.Role, pubkey string, fence int64) *respons
 func TestRepeatedImportChangesNothing(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t) // no seed is needed
-	keys := foreign(t, 3)
+	keys := foreignKeys(t, 3)
 	require.Equal(t, []wire.ImportResult{"imported", "imported"}, h.imports(keys[:2]...))
 	require.Equal(t, []wire.ImportResult{"known", "imported", "known"}, h.imports(keys[1], keys[2], keys[0]))
 	for _, secret := range keys {
@@ -117,7 +117,7 @@ func TestRepeatedImportChangesNothing(t *testing.T) {
 func TestImportOfAKeyOfTheSeed(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	own, err := testSeed().SigningKey(0)
 	require.NoError(t, err)
 	later, err := testSeed().SigningKey(1)
@@ -139,8 +139,8 @@ func TestImportOfAKeyOfTheSeed(t *testing.T) {
 func TestImportedKeyIsDisclosed(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 1)
-	keys := foreign(t, 1)
+	h.assignKeys("web-0", "uid-1", 1)
+	keys := foreignKeys(t, 1)
 	h.imports(keys...)
 	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleOperator, keys[0].PublicKey().String(), h.key(keys[0]).Fence).Code)
 	require.Equal(t, wire.KeyStateFree, h.key(keys[0]).State)
@@ -162,7 +162,7 @@ func TestImportedKeyIsDisclosed(t *testing.T) {
 func TestExchangedImportedKeyIsNotDisclosed(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	keys := foreign(t, 2)
+	keys := foreignKeys(t, 2)
 	public := keys[0].PublicKey()
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
 		Keys: []*fsmpb.ImportedKey{{Pubkey: public[:], Sealed: apitest.Mask(keys[1].Bytes())}},
@@ -177,11 +177,11 @@ func TestExchangedImportedKeyIsNotDisclosed(t *testing.T) {
 func TestInvalidImportsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	keys := foreign(t, 3)
+	keys := foreignKeys(t, 3)
 	info := wire.ImportInfo("cluster-1")
 	good := plaintextOf(t, keys...)
 	swapped := slices.Clone(good)
-	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreign(t, 4)[3])[:48]) // the public key of another
+	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreignKeys(t, 4)[3])[:48]) // the public key of another
 	zero := slices.Clone(good)
 	order := slices.Clone(good)
 	clear(zero[len(zero)-32:])
@@ -221,7 +221,7 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 func TestLargestImport(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	for _, result := range h.imports(foreign(t, wire.MaxImport)...) {
+	for _, result := range h.imports(foreignKeys(t, wire.MaxImport)...) {
 		require.Equal(t, wire.ImportResultImported, result)
 	}
 }
@@ -230,7 +230,7 @@ func TestSealedNodeRejectsKeys(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.sealer.seal("no key file")
-	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, foreign(t, 1)...)), 503, problem.Sealed, "")
+	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, foreignKeys(t, 1)...)), 503, problem.Sealed, "")
 }
 
 func TestImportOfUnknownOutcome(t *testing.T) {
@@ -240,7 +240,7 @@ func TestImportOfUnknownOutcome(t *testing.T) {
 		_, _ = apply()
 		return nil, node.ErrUnknownOutcome
 	}
-	keys := foreign(t, 1)
+	keys := foreignKeys(t, 1)
 	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, keys...)), 503, problem.OutcomeUnknown, "")
 	h.node.onPropose = nil
 	require.Equal(t, []wire.ImportResult{"known"}, h.imports(keys...), "repeating is safe")
@@ -249,7 +249,7 @@ func TestImportOfUnknownOutcome(t *testing.T) {
 func TestConfirmStopped(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
-	keys := foreign(t, 2)
+	keys := foreignKeys(t, 2)
 	h.imports(keys...)
 	pubkey := keys[0].PublicKey().String()
 	fence := h.key(keys[0]).Fence
@@ -284,7 +284,7 @@ func TestConfirmStopped(t *testing.T) {
 func TestReleaseDoesNotEndQuarantineOfImportedKey(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessNone })
-	keys := foreign(t, 1)
+	keys := foreignKeys(t, 1)
 	h.imports(keys...)
 	h.allocate("web-0", "uid-1", 1, "")
 	h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web-0?fence=0", "")
@@ -294,7 +294,7 @@ func TestReleaseDoesNotEndQuarantineOfImportedKey(t *testing.T) {
 func TestKeyIsFoundByItsValidatorIndex(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	keys := h.held("web-0", "uid-1", 3).Keys
+	keys := h.assignKeys("web-0", "uid-1", 3).Keys
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{
 			{Pubkey: unhex(t, keys[0]), Status: "active_ongoing"}, {Pubkey: unhex(t, keys[1]), Status: "active_ongoing", Index: 7},

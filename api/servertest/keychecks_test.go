@@ -49,7 +49,7 @@ func TestExitsNameIncomingStakeAfterOneRead(t *testing.T) {
 			return map[validator.PublicKey]beacon.Incoming{own: {DepositsGwei: 1500e9}}, nil
 		}
 	})
-	keys := slices.Repeat([]string{own.String(), h.held("web-1", "uid-2", 1).Keys[0]}, 5000)
+	keys := slices.Repeat([]string{own.String(), h.assignKeys("web-1", "uid-2", 1).Keys[0]}, 5000)
 	found := h.findings(wire.KeyCheck{Operation: wire.KeyCheckOperationExit, Pubkeys: keys})
 	require.Contains(t, found["incoming-stake"], own.String()+": up to 1500 ETH")
 	require.Equal(t, 1, reads)
@@ -60,7 +60,7 @@ func TestTopUpWarnsOfAnExitAPauseAndAHangingQueue(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.RaiseFeatureLevel()
-		key := h.held("web", "u1", 1).Keys[0]
+		key := h.assignKeys("web", "u1", 1).Keys[0]
 		planner := h.planStakes(validator.PublicKey(unhex(h.T, key)))
 		planner.RPC = []string{"http://127.0.0.1:1"} // A top-up asks it nothing.
 		b := &fakeBeacon{validator: activeValidator()}

@@ -18,8 +18,8 @@ import (
 func (h *harness) reusedKey() string {
 	h.Helper()
 	h.node.RaiseFeatureLevel()
-	former := h.held("former", "u-1", 1)
-	h.held("unrelated", "u-2", 1)
+	former := h.assignKeys("former", "u-1", 1)
+	h.assignKeys("unrelated", "u-2", 1)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Release{
 		Namespace: "default", Pod: "former", Fence: uint64(former.Fence), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "ann"},
 	}))
@@ -38,7 +38,7 @@ func TestKeyLeadsToItsPodsAndGaps(t *testing.T) {
 	h.node.restored()
 	for _, text := range []string{
 		h.admin(http.MethodGet, "/v1/keys/"+key+"/events", "", http.StatusOK).Body.String(),
-		h.pageText("/ui/activity?q="+key, bearing(h.tokens[access.RoleAdmin])),
+		h.pageText("/ui/activity?q="+key, withBearer(h.tokens[access.RoleAdmin])),
 	} {
 		for _, want := range []string{
 			"The cluster generated", "default/former", "released without a check by ann, UID u-1", "default/present", "(3 times until ",
@@ -66,8 +66,8 @@ func TestOnlyReadersOfAuditRecordsLearnFormerPods(t *testing.T) {
 	h := seeded(t)
 	key := h.reusedKey()
 	for name, as := range map[string]requestOption{
-		"viewer": bearing(h.tokens[access.RoleViewer]), "pool": h.ofPool("default"),
-		"namespace": h.limited(access.RoleAdmin, []string{"default"}, nil),
+		"viewer": withBearer(h.tokens[access.RoleViewer]), "pool": h.ofPool("default"),
+		"namespace": h.limitedToken(access.RoleAdmin, []string{"default"}, nil),
 	} {
 		require.Equal(t, http.StatusForbidden, h.get("/v1/keys/"+key+"/events", as).Code, name)
 		require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+key, as)).Ordinal, name)

@@ -30,7 +30,7 @@ func TestFileForKeystoresKeepsTheSourceOfAnotherChainUntilItIsConfirmed(t *testi
 		}
 	})
 	h.node.RaiseFeatureLevel()
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	file := func() wire.SlashingProtection {
 		request := wire.AllocationRequest{
 			Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true,
@@ -103,8 +103,8 @@ func TestHigherJustifiedEpochWarnsAgainstRestartsOfPodsWithKeystores(t *testing.
 			w.node.View().HighestJustified(), w.chain.FinalizedEpoch+1))
 		require.Contains(w, item.Action, "Do not restart")
 		require.Equal(w, "keysteward keys history confirm-chain --keystores", item.Command)
-		require.Contains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"team"}, nil))), code)
-		require.NotContains(w, codesOf(w.overview(w.limited(access.RoleViewer, []string{"other"}, nil))), code)
+		require.Contains(w, codesOf(w.overview(w.limitedToken(access.RoleViewer, []string{"team"}, nil))), code)
+		require.NotContains(w, codesOf(w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil))), code)
 
 		justified := w.chain.FinalizedEpoch + 1
 		c := &fsmpb.ConfirmChain{

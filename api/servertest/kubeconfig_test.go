@@ -38,8 +38,8 @@ const (
 	ofAll = "/kubeconfig"
 )
 
-// loaded is the answer as kubectl reads it.
-func loaded(t *testing.T, w *responseRecorder) *clientcmdapi.Config {
+// loadKubeconfig is the answer as kubectl reads it.
+func loadKubeconfig(t *testing.T, w *responseRecorder) *clientcmdapi.Config {
 	t.Helper()
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Equal(t, "application/yaml", w.Header().Get("Content-Type"))
@@ -101,7 +101,7 @@ func TestKubeconfigAnswers(t *testing.T) {
 			func(h *harness) {
 				h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest+"/cluster-references/r1", "")
 				h.ready()
-				h.made(cloudUnderTest+"/cluster-references", reference("r1", "one"))
+				h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r1", "one"))
 			}, want{conflict, "wrong-state"}, yes, want{conflict, "wrong-state"},
 		},
 		"no key":       {func(h *harness) { h.act("instantiate") }, want{accepted, "key"}, want{accepted, "key"}, yes},
@@ -129,7 +129,7 @@ func TestKubeconfigAnswers(t *testing.T) {
 		"issued, the cluster is down": {
 			func(h *harness) {
 				h.ready()
-				h.observeCertificate("r1", sawNothing, because("cluster-unreachable", "no route"))
+				h.observeCertificate("r1", sawNothing, withReason("cluster-unreachable", "no route"))
 			}, yes, yes, yes,
 		},
 		"being renewed": {func(h *harness) { h.ready(); h.request("r1"); h.observeCertificate("r1", sawRequest) }, yes, yes, yes},
@@ -137,7 +137,7 @@ func TestKubeconfigAnswers(t *testing.T) {
 			func(h *harness) {
 				h.ready()
 				h.request("r1")
-				h.observeCertificate("r1", sawDenial, because("denied", "no"))
+				h.observeCertificate("r1", sawDenial, withReason("denied", "no"))
 			}, yes, yes, yes,
 		},
 		"expired": {
@@ -161,14 +161,14 @@ func TestKubeconfigAnswers(t *testing.T) {
 				h.request("r1")
 				h.issue("r1", key, -time.Second)
 				h.request("r1")
-				h.observeCertificate("r1", sawDenial, because("denied", "denied by jane: no longer"))
+				h.observeCertificate("r1", sawDenial, withReason("denied", "denied by jane: no longer"))
 			}, want{conflict, "certificate-refused"}, want{conflict, "certificate-refused"}, yes,
 		},
 		"denied": {
 			func(h *harness) {
 				up(h)
 				h.request("r1")
-				h.observeCertificate("r1", sawDenial, because("denied", "denied by jane"))
+				h.observeCertificate("r1", sawDenial, withReason("denied", "denied by jane"))
 			},
 			want{conflict, "certificate-refused"},
 			want{conflict, "certificate-refused"},
@@ -200,14 +200,14 @@ func TestKubeconfigAnswers(t *testing.T) {
 		"with a new one": {
 			func(h *harness) {
 				h.ready()
-				h.made(cloudUnderTest+"/cluster-references", reference("r3", "two"))
+				h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r3", "two"))
 				h.act("update")
 			}, yes, want{accepted, "request"}, yes,
 		},
 		"the cluster is unreachable": {
 			func(h *harness) {
 				up(h)
-				h.observeCertificate("r1", sawNothing, because("cluster-unreachable", "no route"))
+				h.observeCertificate("r1", sawNothing, withReason("cluster-unreachable", "no route"))
 			}, want{accepted, "request"}, want{accepted, "request"}, yes,
 		},
 	} {
@@ -222,7 +222,7 @@ func TestKubeconfigAnswers(t *testing.T) {
 				require.Equal(t, want.code, w.Code, "%s: %s", target, w.Body)
 				switch want.code {
 				case ok:
-					loaded(t, w)
+					loadKubeconfig(t, w)
 				case accepted:
 					p := read[wire.PendingKubeconfig](t, w)
 					require.Equal(t, wire.CloudStep(want.what), p.Step)
@@ -256,7 +256,7 @@ func TestReasonsForWaiting(t *testing.T) {
 	require.Equal(t, "key", p.Reason)
 	require.Equal(t, "1", h.kubeconfig(ofAll).Header().Get("Retry-After"))
 	key := h.install()
-	h.observeCertificate("r1", sawNothing, because("forbidden", "RBAC lacks create on certificatesigningrequests"))
+	h.observeCertificate("r1", sawNothing, withReason("forbidden", "RBAC lacks create on certificatesigningrequests"))
 	p = pending(ofR1)
 	require.Equal(t, []string{"r1"}, p.Waiting)
 	require.Equal(t, "forbidden", p.Reason)
@@ -268,7 +268,7 @@ func TestReasonsForWaiting(t *testing.T) {
 	require.Equal(t, "expired", p.Reason)
 	require.Contains(t, p.Message, "expired at")
 	h.request("r1")
-	h.observeCertificate("r1", sawDenial, because("denied", "denied by kubectl: because: I say so"))
+	h.observeCertificate("r1", sawDenial, withReason("denied", "denied by kubectl: because: I say so"))
 	refused := requireProblem(t, h.kubeconfig(ofR1), http.StatusConflict, problem.CertificateRefused, "")
 	require.Contains(t, refused.Detail, "denied by kubectl: because: I say so")
 }
@@ -281,12 +281,12 @@ func TestKubeconfigIsDisclosed(t *testing.T) {
 	clouds := h.cfg.Clouds.(*fakeClouds)
 	barriers := h.node.barriers
 	w := h.kubeconfig(ofR1)
-	c := loaded(t, w)
+	c := loadKubeconfig(t, w)
 	require.Equal(t, barriers, h.node.barriers, "the command is the read")
 	require.Equal(t, "jane@r1", c.CurrentContext)
 	require.Equal(t, "ns", c.Contexts["jane@r1"].Namespace)
 	require.Equal(t, testServer, c.Clusters["r1"].Server)
-	require.Equal(t, testAuthority(), c.Clusters["r1"].CertificateAuthorityData)
+	require.Equal(t, testCA(), c.Clusters["r1"].CertificateAuthorityData)
 	require.NotEmpty(t, c.AuthInfos["jane"].ClientCertificateData)
 	require.NotEmpty(t, c.AuthInfos["jane"].ClientKeyData)
 	require.NotContains(t, w.Body.String(), testToken)
@@ -294,11 +294,11 @@ func TestKubeconfigIsDisclosed(t *testing.T) {
 		require.Equal(t, make([]byte, len(key)), key, "decrypted secrets are cleared")
 	}
 
-	all := loaded(t, h.kubeconfig(ofAll))
+	all := loadKubeconfig(t, h.kubeconfig(ofAll))
 	require.Len(t, all.Contexts, 2)
 	require.Equal(t, "jane@r1", all.CurrentContext)
 
-	exec := loaded(t, h.kubeconfig(ofAll+"?exec=true"))
+	exec := loadKubeconfig(t, h.kubeconfig(ofAll+"?exec=true"))
 	require.Empty(t, exec.AuthInfos["jane@r2"].ClientKeyData)
 	require.Equal(t, "keysteward", exec.AuthInfos["jane@r2"].Exec.Command)
 	require.Equal(t, []string{
@@ -311,7 +311,7 @@ func TestKubeconfigIsDisclosed(t *testing.T) {
 	before := h.node.proposals()
 	requireProblem(t, h.kubeconfig(ofR1), http.StatusServiceUnavailable, problem.Sealed, "")
 	require.Equal(t, before, h.node.proposals(), "only disclosures are recorded")
-	loaded(t, h.kubeconfig(ofR1+"?exec=true"))
+	loadKubeconfig(t, h.kubeconfig(ofR1+"?exec=true"))
 }
 
 // If certificate and key do not match, nothing is disclosed.
@@ -374,7 +374,7 @@ func TestKubeconfigOfChangedCloud(t *testing.T) {
 					requireProblem(t, w, c.code, c.kind, "")
 				}
 				if c.code == http.StatusOK {
-					loaded(t, w)
+					loadKubeconfig(t, w)
 				}
 			})
 		}

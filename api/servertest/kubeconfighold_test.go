@@ -25,10 +25,10 @@ func waitFor(t *testing.T, h *harness, do func(), options ...requestOption) (*re
 	go func() { answered <- h.kubeconfig(ofR1+"?wait=30s", options...) }()
 	synctest.Wait()
 	require.Empty(t, answered, "the request is held")
-	require.Equal(t, 1, h.waiting())
+	require.Equal(t, 1, h.heldRequestCount())
 	do()
 	w := <-answered
-	require.Zero(t, h.waiting())
+	require.Zero(t, h.heldRequestCount())
 	return w, time.Since(start)
 }
 
@@ -43,7 +43,7 @@ func TestHeldKubeconfig(t *testing.T) {
 			key := h.install()
 			h.request("r1")
 			synctest.Wait()
-			require.Equal(h, 1, h.waiting(), "a step does not end the wait")
+			require.Equal(h, 1, h.heldRequestCount(), "a step does not end the wait")
 			h.issue("r1", key, time.Hour)
 		}, http.StatusOK, 0},
 		"denied":           {func(h *harness) { h.install(); h.request("r1"); h.observeCertificate("r1", sawDenial) }, http.StatusConflict, 0},
@@ -51,12 +51,12 @@ func TestHeldKubeconfig(t *testing.T) {
 		"nothing":          {func(*harness) {}, http.StatusAccepted, 30 * time.Second},
 		"the server stops": {func(h *harness) { h.server.Stop() }, http.StatusAccepted, 0},
 		"another cloud changes": {func(h *harness) {
-			h.made("/v2/projects/p/logical-clouds", `{"metadata":{"name":"d"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+			h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"d"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 		}, http.StatusAccepted, 30 * time.Second},
 		"another node leads": {
-			func(h *harness) { h.node.follow("node-b", "https://b.example:7400") }, http.StatusTemporaryRedirect, leadershipLooks,
+			func(h *harness) { h.node.becomeFollower("node-b", "https://b.example:7400") }, http.StatusTemporaryRedirect, leadershipLooks,
 		},
-		"no node leads": {func(h *harness) { h.node.follow("", "") }, http.StatusServiceUnavailable, leadershipLooks},
+		"no node leads": {func(h *harness) { h.node.becomeFollower("", "") }, http.StatusServiceUnavailable, leadershipLooks},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -69,7 +69,7 @@ func TestHeldKubeconfig(t *testing.T) {
 				require.Equal(t, c.after, took)
 				switch c.code {
 				case http.StatusOK:
-					loaded(t, w)
+					loadKubeconfig(t, w)
 				case http.StatusAccepted:
 					require.Equal(t, "key", read[wire.PendingKubeconfig](t, w).Reason)
 				case http.StatusTemporaryRedirect:
@@ -96,7 +96,7 @@ func TestHeldKubeconfigOfRevokedToken(t *testing.T) {
 			key := h.install()
 			h.request("r1")
 			h.issue("r1", key, time.Hour)
-		}, bearing(token))
+		}, withBearer(token))
 		requireProblem(t, w, http.StatusUnauthorized, problem.Unauthenticated, "")
 		require.Equal(t, before, h.node.proposals(), "nothing was disclosed or recorded")
 		h.server.Stop()
@@ -110,7 +110,7 @@ func TestHeldKubeconfigEndsOnDisconnect(t *testing.T) {
 		h.withCloud()
 		h.act("instantiate")
 		ctx, leave := context.WithCancel(t.Context())
-		w, took := waitFor(t, h, leave, within(ctx))
+		w, took := waitFor(t, h, leave, withContext(ctx))
 		require.Equal(t, clientGone, w.Code)
 		require.Zero(t, took)
 		h.server.Stop()
@@ -123,7 +123,7 @@ func TestFormerLeaderGivesNoKubeconfig(t *testing.T) {
 	h := newHarness(t)
 	h.withCloud()
 	h.node.onBarrier = func(context.Context) error {
-		h.node.follow("node-b", "https://b.example:7400")
+		h.node.becomeFollower("node-b", "https://b.example:7400")
 		return node.ErrNotLeader
 	}
 	for _, target := range []string{ofR1, ofR1 + "?exec=true", "/cluster-references/none/kubeconfig"} {

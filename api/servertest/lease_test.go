@@ -33,12 +33,12 @@ func (h *harness) lease(pod, more string) *responseRecorder {
 func TestLease(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withLeases)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	status := func() wire.Allocation {
 		return read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
 	}
 	require.Zero(t, status().LeaseEndsInMs)
-	for i, more := range []string{"podUid=uid-1", "podUid=uid-1&begin=true&fence=" + number(a.Fence), "podUid=uid-1"} {
+	for i, more := range []string{"podUid=uid-1", "podUid=uid-1&begin=true&fence=" + formatInt(a.Fence), "podUid=uid-1"} {
 		w := h.lease("web-0", more)
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
 		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0}, read[wire.Lease](t, w),
@@ -52,7 +52,7 @@ func TestLease(t *testing.T) {
 	requireProblem(t, h.lease("web-0", "podUid=uid-1&fence=x"), 400, problem.InvalidField, "fence")
 	requireProblem(t, h.lease("web-0", "podUid=uid-2"), 409, problem.NotTheHolder, "")
 	requireProblem(t, h.lease("web-1", "podUid=uid-1"), 409, problem.NotTheHolder, "")
-	requireProblem(t, h.lease("web-0", "podUid=uid-1&fence="+number(a.Fence+1)), 409, problem.NotTheHolder, "")
+	requireProblem(t, h.lease("web-0", "podUid=uid-1&fence="+formatInt(a.Fence+1)), 409, problem.NotTheHolder, "")
 
 	require.Equal(t, http.StatusNoContent, h.release("default", "web-0", a.Fence, "").Code)
 	requireProblem(t, h.lease("web-0", "podUid=uid-1"), 409, problem.NotTheHolder, "")
@@ -72,7 +72,7 @@ func TestLease(t *testing.T) {
 func TestLeasesAreOffByDefault(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	requireProblem(t, h.lease("web-0", "podUid=uid-1"), 409, problem.LeasesOff, "")
 }
 
@@ -80,7 +80,7 @@ func TestLeasesAreOffByDefault(t *testing.T) {
 func TestQuarantineOfDeletedPod(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withLeases)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 		KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
 			Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"}, Fence: uint64(a.Fence), Node: "m1", NodeUid: "m1-uid",
@@ -99,7 +99,7 @@ func TestQuarantineOfDeletedPod(t *testing.T) {
 func TestHolderOnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	see := func(code, detail string) wire.Allocation {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 			KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
@@ -128,7 +128,7 @@ func TestWatermarks(t *testing.T) {
 	ask := func(uid string) *responseRecorder {
 		return h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: uid, Keys: 2, SlashingProtection: true}, "")
 	}
-	h.held("web-0", "uid-1", 2)
+	h.assignKeys("web-0", "uid-1", 2)
 	first := read[wire.Allocation](t, ask("uid-1"))
 	require.Equal(t, wire.SlashingProtection{
 		GenesisValidatorsRoot: fmt.Sprintf("0x%x", chain.GenesisValidatorsRoot[:]), SecondsPerSlot: 12, SlotsPerEpoch: 32,
@@ -148,7 +148,7 @@ func TestWatermarks(t *testing.T) {
 		409, problem.NoWatermarks, "")
 }
 
-func number(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 func unhex(t *testing.T, text string) []byte {
 	t.Helper()
@@ -162,9 +162,9 @@ func TestLeaseWhileKubernetesIsUnreachable(t *testing.T) {
 	t.Parallel()
 	web := podtoken.Pod{Namespace: "default", Name: "web-0", UID: "uid-1"}
 	h := seeded(t, withLeases, withPods(map[string]podtoken.Pod{"web-away": web, "unreviewed-away": web}))
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	as := func(name, method, path string) *responseRecorder {
-		return h.do("", method, path, "", bearing(podToken(name)))
+		return h.do("", method, path, "", withBearer(podToken(name)))
 	}
 	const lease = "/v1/allocations/default/web-0/lease"
 	require.Equal(t, http.StatusOK, as("web-away", http.MethodPost, lease).Code)

@@ -31,14 +31,14 @@ func TestRateLimitOfCallers(t *testing.T) {
 			}
 			return w.Code
 		}
-		wild := bearing(h.tokens[access.RoleViewer])
+		wild := withBearer(h.tokens[access.RoleViewer])
 		for range 40 { // the burst of four seconds
 			require.Equal(t, http.StatusOK, ask(wild))
 		}
 		require.Equal(t, http.StatusTooManyRequests, ask(wild))
 		for _, other := range []requestOption{
-			bearing(h.tokens[access.RoleAdmin]), bearing(h.state("x", access.RoleViewer, time.Time{})), certified(access.RoleViewer),
-			bearing(podToken("a")), bearing(podToken("b")),
+			withBearer(h.tokens[access.RoleAdmin]), withBearer(h.state("x", access.RoleViewer, time.Time{})), withRoleCertificate(access.RoleViewer),
+			withBearer(podToken("a")), withBearer(podToken("b")),
 		} {
 			require.Equal(t, http.StatusOK, ask(other), "others are not affected")
 		}
@@ -46,7 +46,7 @@ func TestRateLimitOfCallers(t *testing.T) {
 		<-time.After(100 * time.Millisecond)
 		require.Equal(t, http.StatusOK, ask(wild))
 		require.Equal(t, http.StatusTooManyRequests, ask(wild))
-		require.InDelta(t, 2, h.refused("too-many-requests"), 0)
+		require.InDelta(t, 2, h.deniedCount("too-many-requests"), 0)
 		h.server.Stop()
 	})
 }
@@ -86,12 +86,12 @@ func TestManyWrongTokens(t *testing.T) {
 		logged := len(h.log.String())
 		codes := map[int]int{}
 		for i := range 2000 {
-			codes[ask(bearing([]string{"kst_" + strconv.Itoa(i), podToken("garbage" + strconv.Itoa(i))}[i%2]))]++
+			codes[ask(withBearer([]string{"kst_" + strconv.Itoa(i), podToken("garbage" + strconv.Itoa(i))}[i%2]))]++
 		}
 		require.Equal(t, map[int]int{http.StatusUnauthorized: wrongTokens, http.StatusTooManyRequests: 2000 - wrongTokens}, codes)
 		for name, right := range map[string]requestOption{
-			"of the file": bearing(h.tokens[access.RoleAdmin]), "of the state": bearing(h.state("x", access.RoleViewer, time.Time{})),
-			"of a pod": bearing(podToken("good")), "certificate": certified(access.RoleViewer),
+			"of the file": withBearer(h.tokens[access.RoleAdmin]), "of the state": withBearer(h.state("x", access.RoleViewer, time.Time{})),
+			"of a pod": withBearer(podToken("good")), "certificate": withRoleCertificate(access.RoleViewer),
 		} {
 			require.Equal(t, http.StatusOK, ask(right), name)
 		}
@@ -100,9 +100,9 @@ func TestManyWrongTokens(t *testing.T) {
 		require.Less(t, strings.Count(lines, "request denied"), 20)
 		require.NotContains(t, lines, "kst_")
 		require.NotContains(t, lines, "eyJ")
-		require.InDelta(t, 2000-wrongTokens, h.refused("too-many-logins"), 0)
+		require.InDelta(t, 2000-wrongTokens, h.deniedCount("too-many-logins"), 0)
 		<-time.After(time.Second)
-		require.Equal(t, http.StatusUnauthorized, ask(bearing("kst_wrong")), "the limit has passed")
+		require.Equal(t, http.StatusUnauthorized, ask(withBearer("kst_wrong")), "the limit has passed")
 		require.Contains(t, h.log.String(), "notLogged=")
 		h.server.Stop()
 	})
@@ -116,7 +116,7 @@ func TestManyForgedPodTokens(t *testing.T) {
 		h := newHarness(t, withPods(map[string]podtoken.Pod{
 			"known": {Namespace: "default", Name: "a", UID: "u1"}, "new": {Namespace: "default", Name: "b", UID: "u2"},
 		}))
-		ask := func(token string) int { return h.do("", http.MethodGet, "/v1/cluster", "", bearing(token)).Code }
+		ask := func(token string) int { return h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)).Code }
 		require.Equal(t, http.StatusOK, ask(podToken("known")))
 		codes := map[int]int{}
 		for i := range 1000 {
@@ -147,7 +147,7 @@ func TestWrongTokensFromManyAddresses(t *testing.T) {
 		codes := map[int]int{}
 		for i := range 3000 {
 			h.remote = fmt.Sprintf("10.%d.%d.1:1", i/250, i%250)
-			codes[h.do("", http.MethodGet, "/v1/cluster", "", bearing("kst_wrong")).Code]++
+			codes[h.do("", http.MethodGet, "/v1/cluster", "", withBearer("kst_wrong")).Code]++
 		}
 		require.Equal(t, wrongTokensAll, codes[http.StatusUnauthorized], "in all")
 		require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodGet, "/v1/cluster", "").Code, "a valid token is accepted")

@@ -17,15 +17,15 @@ func TestRecoveryIsAdvisedOnlyIfLostDisksCostTheQuorum(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.node.status.Peers[1].ID = "b-00000001"
 		h.node.status.Peers[2].ID = "c-00000001"
-		h.node.follow("", "")
+		h.node.becomeFollower("", "")
 		answering := map[string]string{"b:7500": "b-00000002", "c:7500": "stranger-00000002"}
 		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(overview.Report{ID: answering[r.Host]})
 		})
 		attention := func() string {
 			exchange()
-			h.pass(time.Minute)
-			return fmt.Sprint(h.needs("no-leader member-unreachable"))
+			h.advance(time.Minute)
+			return fmt.Sprint(h.requireAttention("no-leader member-unreachable"))
 		}
 		require.Contains(h, attention(), "has lost its disk")
 		require.NotContains(h, attention(), "recover")

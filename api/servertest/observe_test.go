@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// line is the log message about the request with this ID.
-func (h *harness) line(what, id string) string {
+// logLine is the log message about the request with this ID.
+func (h *harness) logLine(what, id string) string {
 	h.Helper()
 	for text := range strings.Lines(h.log.String()) {
 		if strings.Contains(text, "msg="+what) && strings.Contains(text, "request_id="+id+" ") {
@@ -32,17 +32,17 @@ func TestAccessLog(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"))
-	line := h.line("request", "r1")
+	line := h.logLine("request", "r1")
 	for _, part := range []string{"level=INFO", "method=POST", "route=/v1/allocations", "code=202", "took=", "caller=the-operator"} {
 		require.Contains(t, line, part)
 	}
 	h.get("/v1/keys/0x12?token=geheim", header("X-Request-Id", "r2"))
-	require.Contains(t, h.line("request", "r2"), "route=/v1/keys/{pubkey} code=400")
+	require.Contains(t, h.logLine("request", "r2"), "route=/v1/keys/{pubkey} code=400")
 	h.do("", http.MethodGet, "/v1/keys", "", header("X-Request-Id", "r3"))
-	require.Contains(t, h.line("request", "r3"), `code=401`)
-	require.Contains(t, h.line(`"request denied"`, "r3"), "why=no-credentials")
+	require.Contains(t, h.logLine("request", "r3"), `code=401`)
+	require.Contains(t, h.logLine(`"request denied"`, "r3"), "why=no-credentials")
 	h.do("", http.MethodGet, "/livez", "", header("X-Request-Id", "r4"))
-	require.Contains(t, h.line("request", "r4"), "level=DEBUG", "probes are frequent")
+	require.Contains(t, h.logLine("request", "r4"), "level=DEBUG", "probes are frequent")
 	require.NotContains(t, h.log.String(), "geheim")
 	require.NotContains(t, h.log.String(), "0x12")
 }
@@ -51,7 +51,7 @@ func TestRequestLevel(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.RequestLevel = slog.LevelDebug })
 	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"))
-	require.Contains(t, h.line("request", "r1"), "level=DEBUG")
+	require.Contains(t, h.logLine("request", "r1"), "level=DEBUG")
 }
 
 func TestSpanOfARequest(t *testing.T) {
@@ -76,7 +76,7 @@ func TestSpanOfARequest(t *testing.T) {
 		"http.request.method": "POST", "http.route": "/v1/allocations", "http.response.status_code": "202",
 		"keysteward.request_id": "r1", "keysteward.caller": "the-operator",
 	}, attributes)
-	require.Contains(t, h.line("request", "r1"), "trace_id=0af7651916cd43dd8448eb211c80319c")
+	require.Contains(t, h.logLine("request", "r1"), "trace_id=0af7651916cd43dd8448eb211c80319c")
 
 	h.get("/v1/keys", header("traceparent", "nonsense"))
 	require.Len(t, spans.Ended(), 2)

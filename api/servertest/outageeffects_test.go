@@ -26,21 +26,21 @@ func (h *harness) withAttestingPod() (sign func(epoch uint64)) {
 	return sign
 }
 
-func (h *harness) regainLeader() { h.node.follow("node-b", "https://b.example:7400") }
+func (h *harness) regainLeader() { h.node.becomeFollower("node-b", "https://b.example:7400") }
 
 func TestPodsAreNotBlamedForAnOutage(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		sign := h.withAttestingPod()
-		h.node.follow("", "")
-		h.pass(5*mainnetEpoch + time.Second)
-		h.needs("no-leader")
+		h.node.becomeFollower("", "")
+		h.advance(5*mainnetEpoch + time.Second)
+		h.requireAttention("no-leader")
 
 		h.regainLeader()
-		require.Contains(h, h.needs("duties-missed")[0].Action, "recovers without a restart")
+		require.Contains(h, h.requireAttention("duties-missed")[0].Action, "recovers without a restart")
 		sign(105)
-		h.pass(mainnetEpoch / 4)
-		h.needs("")
+		h.advance(mainnetEpoch / 4)
+		h.requireAttention("")
 	})
 }
 
@@ -48,13 +48,13 @@ func TestOutageTakesNoAdviceAway(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withAttestingPod()
-		h.node.follow("", "")
-		h.pass(4 * mainnetEpoch)
+		h.node.becomeFollower("", "")
+		h.advance(4 * mainnetEpoch)
 		h.regainLeader()
-		h.pass(2 * mainnetEpoch)
-		soon := h.needs("duties-missed")[0]
-		h.pass(mainnetEpoch + time.Second)
-		later := h.needs("duties-missed")[0]
+		h.advance(2 * mainnetEpoch)
+		soon := h.requireAttention("duties-missed")[0]
+		h.advance(mainnetEpoch + time.Second)
+		later := h.requireAttention("duties-missed")[0]
 		require.NotContains(h, later.Action, "no working leader")
 		require.Contains(h, soon.Action, "For any other cause: "+later.Action, "the pod may have failed by itself")
 		require.Equal(h, later.Command, soon.Command)
@@ -65,12 +65,12 @@ func TestOutageDoesNotExcuseAnEarlierFailure(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.withAttestingPod()
-		h.pass(4 * mainnetEpoch)
-		h.node.follow("", "")
-		h.pass(mainnetEpoch)
-		require.Contains(h, h.needs("no-leader duties-missed")[1].Action, "validator client")
+		h.advance(4 * mainnetEpoch)
+		h.node.becomeFollower("", "")
+		h.advance(mainnetEpoch)
+		require.Contains(h, h.requireAttention("no-leader duties-missed")[1].Action, "validator client")
 		h.regainLeader()
-		require.NotContains(h, h.needs("duties-missed")[0].Action, "no working leader")
+		require.NotContains(h, h.requireAttention("duties-missed")[0].Action, "no working leader")
 	})
 }
 

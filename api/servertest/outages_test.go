@@ -25,12 +25,12 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(map[string]overview.Report{"b:7500": b, "c:7500": c}[r.Host])
 		})
 		exchange()
-		h.needs("")
+		h.requireAttention("")
 
 		b.TokenReviews.Lasted = time.Minute
-		h.pass(time.Minute)
+		h.advance(time.Minute)
 		exchange()
-		items := h.needs("token-reviews-fail")
+		items := h.requireAttention("token-reviews-fail")
 		require.Len(h, items, 1)
 		for _, want := range []string{
 			"stops signing at " + expiry.Format(time.RFC3339), "node-b (Forbidden), node-c (timed out)", "no signatures from node-c,",
@@ -38,13 +38,13 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		} {
 			require.Contains(h, items[0].Text, want)
 		}
-		h.needs("token-reviews-fail", h.limited(access.RoleViewer, []string{"team"}, nil))
+		h.requireAttention("token-reviews-fail", h.limitedToken(access.RoleViewer, []string{"team"}, nil))
 
-		h.pass(2 * time.Hour)
+		h.advance(2 * time.Hour)
 		b.TokenReviews.Lasted += 2 * time.Hour
 		b.Refusals = []wire.SigningRefusals{{Reason: "unauthenticated", Count: 9, First: expiry, Last: time.Now()}}
 		exchange()
-		items = h.needs("token-reviews-fail signing-failed")
+		items = h.requireAttention("token-reviews-fail signing-failed")
 		require.Contains(h, items[0].Text, "already miss their duties")
 		require.Contains(h, items[1].Action, "Repair Kubernetes first")
 
@@ -52,11 +52,11 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		b.Refusals[0].Detail = "pod token rejected: expired"
 		c.TokenReviews = nil
 		exchange()
-		require.Contains(h, h.needs("signing-failed")[0].Action, "without a restart")
+		require.Contains(h, h.requireAttention("signing-failed")[0].Action, "without a restart")
 
 		b.Refusals = nil
 		exchange()
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -66,11 +66,11 @@ func TestUnavailableKeyEncryptionKeyWarnsOfRestarts(t *testing.T) {
 		failing := map[string]string{"key-encryption-keys": "0 of 1 can decrypt the secrets"}
 		_, exchange := h.withReports(overview.Report{Failing: failing}, http.NotFound)
 		exchange()
-		h.pass(time.Minute)
-		require.Contains(h, h.needs("member-kek")[0].Action, "restart no node")
+		h.advance(time.Minute)
+		require.Contains(h, h.requireAttention("member-kek")[0].Action, "restart no node")
 		failing["unsealed"] = "no key"
 		exchange()
-		h.pass(time.Minute)
-		h.needs("member-sealed")
+		h.advance(time.Minute)
+		h.requireAttention("member-sealed")
 	})
 }

@@ -29,8 +29,8 @@ func (h *harness) overview(as ...requestOption) wire.Overview {
 	return read[wire.Overview](h.T, h.get("/v1/overview", as...))
 }
 
-// needs checks the codes of the attention list, in order, and that overview and metric agree with it.
-func (h *harness) needs(codes string, as ...requestOption) []wire.AttentionItem {
+// requireAttention checks the codes of the attention list, in order, and that overview and metric agree with it.
+func (h *harness) requireAttention(codes string, as ...requestOption) []wire.AttentionItem {
 	h.Helper()
 	list := read[wire.Attention](h.T, h.get("/v1/attention", as...))
 	var have []string
@@ -55,7 +55,7 @@ func (h *harness) setFunds(code string, f *fsmpb.Funds) {
 func TestOverviewOfKeysAndMoney(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Overview.KeyCost = func(*big.Int) *big.Int { return big.NewInt(32) } })
-	h.held("web", "u1", 3)
+	h.assignKeys("web", "u1", 3)
 	h.post(wire.AllocationRequest{Namespace: "team", Pod: "a", PodUID: "u2", Keys: 2}, "")
 	h.node.generate()
 	h.setFunds("", &fsmpb.Funds{BalanceWei: "223", InFlightWei: "32", WaitingWei: "64", MissingWei: "0"})
@@ -64,7 +64,7 @@ func TestOverviewOfKeysAndMoney(t *testing.T) {
 	require.Equal(t, []wire.NamespaceFigures{{Name: "default", Pods: 1, Keys: 3}}, all.Keys.Namespaces)
 	require.Equal(t, []any{"191", int64(3), int64(2)}, []any{all.Money.LeftWei, all.Money.KeysLeft, all.Deposits.Pending})
 	for namespace, pending := range map[string]int64{"default": 0, "team": 2, "other": 0} {
-		as := h.limited(access.RoleAdmin, []string{namespace}, nil)
+		as := h.limitedToken(access.RoleAdmin, []string{namespace}, nil)
 		own := h.overview(as)
 		maps.DeleteFunc(own.Keys.Counts, func(_ string, n int64) bool { return n == 0 })
 		require.Equal(t, read[wire.KeyPage](t, h.get("/v1/keys", as)).Counts, own.Keys.Counts, namespace)
@@ -78,63 +78,63 @@ func TestAttentionToDeposits(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		h.node.deposit("deposits-off", "off")
-		h.pass(time.Minute)
-		h.needs("")
+		h.advance(time.Minute)
+		h.requireAttention("")
 		for i := range 25 {
 			h.allocate("web-"+strconv.Itoa(i), "u"+strconv.Itoa(i), 1, "")
 		}
-		h.needs("deposits-waiting")
+		h.requireAttention("deposits-waiting")
 		h.node.deposit("chain-unreachable", "for a moment")
-		h.needs("")
+		h.requireAttention("")
 		h.setFunds("insufficient-funds",
 			&fsmpb.Funds{BalanceWei: "0", InFlightWei: "0", WaitingWei: "1", Waiting: 25, MissingWei: "118820000000000000001"})
-		require.Contains(h, h.needs("funds-low")[0].Action, "118.83 ETH to 0xa3f44f")
-		h.pass(time.Hour)
-		require.Len(h, h.needs("funds-low pod-waiting", h.limited(access.RoleViewer, []string{"default"}, nil)), 21)
+		require.Contains(h, h.requireAttention("funds-low")[0].Action, "118.83 ETH to 0xa3f44f")
+		h.advance(time.Hour)
+		require.Len(h, h.requireAttention("funds-low pod-waiting", h.limitedToken(access.RoleViewer, []string{"default"}, nil)), 21)
 		require.Equal(h, 26, h.overview().Attention.Total)
-		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 		h.node.finish()
 		h.node.deposit("", "")
-		h.needs("")
+		h.requireAttention("")
 		h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 			ChainId: apitest.ChainID, Account: apitest.Account[:], Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 30},
 		}))
-		h.needs("deposits-stopped")
+		h.requireAttention("deposits-stopped")
 
 		empty := newHarness(h.T)
-		empty.needs("")
+		empty.requireAttention("")
 		empty.allocate("web", "u", 1, "")
-		empty.needs("seed-missing")
+		empty.requireAttention("seed-missing")
 	})
 }
 
 func TestClusterForValidatorsNeedsASeed(t *testing.T) {
 	t.Parallel()
 	onHoodi := func(c *api.Config) { c.Overview.Network = "hoodi" }
-	require.Contains(t, newHarness(t, onHoodi).needs("seed-missing")[0].Action, "restore a backup")
-	seeded(t, onHoodi).needs("")
+	require.Contains(t, newHarness(t, onHoodi).requireAttention("seed-missing")[0].Action, "restore a backup")
+	seeded(t, onHoodi).requireAttention("")
 }
 
 func TestAttentionToKeys(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		own := h.limited(access.RoleViewer, []string{"default"}, nil)
-		other := h.limited(access.RoleViewer, []string{"other"}, nil)
-		a := h.held("web", "u1", 2)
+		own := h.limitedToken(access.RoleViewer, []string{"default"}, nil)
+		other := h.limitedToken(access.RoleViewer, []string{"other"}, nil)
+		a := h.assignKeys("web", "u1", 2)
 		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete, fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
-		h.needs("")
-		h.pass(2 * time.Minute)
+		h.requireAttention("")
+		h.advance(2 * time.Minute)
 		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1",
-			h.needs("quarantine-unproven")[0].Command)
+			h.requireAttention("quarantine-unproven")[0].Command)
 		h.node.AdoptKey(testSeed(), 9)
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true}))
-		h.pass(2 * time.Minute) // the allocation has changed
-		h.needs("validator-slashed quarantine-unproven keys-unconfirmed")
-		h.needs("validator-slashed quarantine-unproven", own)
-		h.needs("", other)
-		h.pass(25 * time.Hour)
+		h.advance(2 * time.Minute) // the allocation has changed
+		h.requireAttention("validator-slashed quarantine-unproven keys-unconfirmed")
+		h.requireAttention("validator-slashed quarantine-unproven", own)
+		h.requireAttention("", other)
+		h.advance(25 * time.Hour)
 		h.node.restored()
-		h.needs("restore-unconfirmed keys-unconfirmed")
+		h.requireAttention("restore-unconfirmed keys-unconfirmed")
 	}, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
 }
 
@@ -149,22 +149,22 @@ func TestAttentionToClouds(t *testing.T) {
 		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED)
 		h.request("r2")
 		require.Equal(h, wire.CloudFigures{Counts: map[string]int64{"Instantiating": 1}, Kubeconfigs: 2, Ready: 1}, h.overview().Clouds)
-		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_WAITING, because("unreachable", "no route"))
-		h.needs("")
-		h.pass(time.Minute)
-		h.needs("cloud-waiting")
-		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_DENIED, because("denied", "by policy"))
-		failed := h.needs("cloud-failed")
+		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_WAITING, withReason("unreachable", "no route"))
+		h.requireAttention("")
+		h.advance(time.Minute)
+		h.requireAttention("cloud-waiting")
+		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_DENIED, withReason("denied", "by policy"))
+		failed := h.requireAttention("cloud-failed")
 		for cluster, health := range map[string]*fsmpb.ClusterHealth{
 			"one": {Code: "unreachable"}, "two": {ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()},
 		} {
 			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{Provider: "cp", Cluster: cluster, Health: health}))
 		}
-		h.pass(time.Minute)
-		h.needs("kubernetes-credential cloud-failed kubernetes-cluster")
-		require.Equal(h, failed, h.needs("cloud-failed", h.limited(access.RoleViewer, nil, []string{"p"})))
-		other := h.limited(access.RoleViewer, nil, []string{"other"})
-		h.needs("", other)
+		h.advance(time.Minute)
+		h.requireAttention("kubernetes-credential cloud-failed kubernetes-cluster")
+		require.Equal(h, failed, h.requireAttention("cloud-failed", h.limitedToken(access.RoleViewer, nil, []string{"p"})))
+		other := h.limitedToken(access.RoleViewer, nil, []string{"other"})
+		h.requireAttention("", other)
 		require.Empty(h, h.overview(other).Clouds.Counts)
 	})
 }
@@ -189,36 +189,36 @@ func TestAttentionToMembers(t *testing.T) {
 		}))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
-		h.pass(time.Minute)
-		h.needs("")
+		h.advance(time.Minute)
+		h.requireAttention("")
 		o := h.overview()
-		limited := h.limited(access.RoleViewer, []string{"team"}, nil)
+		limited := h.limitedToken(access.RoleViewer, []string{"team"}, nil)
 		require.Equal(h, wire.DutyHour{Start: began, Signed: 10, Missed: 2}, o.Duties.Hours[23])
 		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown},
 			[]any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})
 		require.Equal(h, wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10},
 			h.overview(limited).Cluster.Members[1])
 
-		h.node.follow("node-b", "https://b.example:7400")
+		h.node.becomeFollower("node-b", "https://b.example:7400")
 		second.Store(&overview.Report{
 			ID: "node-b", CertificateWarning: "tomorrow",
 			Failing:   map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only", "processor": "waits"},
 			Backups:   wire.Backups{Failures: 1},
 			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
 		})
-		h.pass(3 * time.Second)
-		h.needs("signature-refused backup-failing member-disk")
-		h.pass(time.Minute)
-		h.needs("signature-refused backup-failing member-check member-disk member-sealed member-starved member-lagging certificate-expiring")
-		h.needs("signature-refused", limited)
+		h.advance(3 * time.Second)
+		h.requireAttention("signature-refused backup-failing member-disk")
+		h.advance(time.Minute)
+		h.requireAttention("signature-refused backup-failing member-check member-disk member-sealed member-starved member-lagging certificate-expiring")
+		h.requireAttention("signature-refused", limited)
 
 		second.Store(nil)
-		h.node.follow("", "")
-		h.pass(2 * time.Second)
-		h.needs("")
-		h.pass(5 * time.Second)
-		require.Contains(h, h.needs("no-leader member-unreachable")[0].Text, "Unreachable: node-b.")
-		h.needs("no-leader", limited)
+		h.node.becomeFollower("", "")
+		h.advance(2 * time.Second)
+		h.requireAttention("")
+		h.advance(5 * time.Second)
+		require.Contains(h, h.requireAttention("no-leader member-unreachable")[0].Text, "Unreachable: node-b.")
+		h.requireAttention("no-leader", limited)
 		require.Zero(h, h.overview().Cluster.FailureTolerance)
 	})
 }
@@ -226,17 +226,17 @@ func TestAttentionToMembers(t *testing.T) {
 func TestAttentionToStakes(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		h.held("web", "u1", 2)
+		h.assignKeys("web", "u1", 2)
 		keys := pubkeys(0, 2)
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: keys[0], Status: "active_slashed"}},
 		}))
-		h.needs("validator-slashed", h.limited(access.RoleViewer, []string{"default"}, nil)) // before finality
+		h.requireAttention("validator-slashed", h.limitedToken(access.RoleViewer, []string{"default"}, nil)) // before finality
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: fsm.RetiredSlashed}))
-		require.Len(h, h.needs("validator-slashed"), 1)
-		h.pass(25 * time.Hour)
+		require.Len(h, h.requireAttention("validator-slashed"), 1)
+		h.advance(25 * time.Hour)
 		h.node.Must(h.node.View().RetireFrontRun(keys[1], "another owner"))
-		for _, it := range h.needs("key-front-run deposits-stopped") {
+		for _, it := range h.requireAttention("key-front-run deposits-stopped") {
 			require.Equal(h, wire.SeverityCritical, it.Severity)
 			require.Contains(h, it.Action, "seed")
 		}
@@ -252,21 +252,21 @@ func TestAttentionToBeaconNodes(t *testing.T) {
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
-		h.pass(10 * time.Second)
-		h.needs("")
-		h.pass(time.Minute)
-		require.Len(h, h.needs("beacon-node"), 1)
-		h.pass(15 * time.Minute)
-		require.Len(h, h.needs("beacon-node"), 2)
+		h.advance(10 * time.Second)
+		h.requireAttention("")
+		h.advance(time.Minute)
+		require.Len(h, h.requireAttention("beacon-node"), 1)
+		h.advance(15 * time.Minute)
+		require.Len(h, h.requireAttention("beacon-node"), 2)
 	})
 }
 
 func TestAttentionToBLSCredentials(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Overview.BLSDeposits = true })
-	h.needs("")
+	h.requireAttention("")
 	h.change(func(c *api.Config) { c.Overview.Network = "hoodi" })
-	h.needs("bls-deposits")
+	h.requireAttention("bls-deposits")
 }
 
 func TestValidatorsAreCountedByCredentials(t *testing.T) {
@@ -275,7 +275,7 @@ func TestValidatorsAreCountedByCredentials(t *testing.T) {
 	h.node.RaiseFeatureLevel()
 	owner := [20]byte{0xab}
 	observed := &fsmpb.ObserveValidators{}
-	keys := h.held("web-0", "uid-1", 3).Keys
+	keys := h.assignKeys("web-0", "uid-1", 3).Keys
 	for i, c := range []validator.Credentials{{0, 1}, validator.AddressCredentials(owner), validator.CompoundingCredentials(owner)} {
 		v := &fsmpb.Validator{Pubkey: unhex(t, keys[i]), Status: "active_ongoing", Credentials: c[:]}
 		observed.Validators = append(observed.Validators, v)

@@ -25,7 +25,7 @@ func (h *harness) ofPool(pool string) requestOption {
 	h.Helper()
 	token, hash := access.NewToken()
 	h.admin(http.MethodPost, "/v1/tokens", fmt.Sprintf(`{"name":%q,"role":"admin","pools":[%q],"sha256":%q}`, pool, pool, hash), http.StatusOK)
-	return bearing(token)
+	return withBearer(token)
 }
 
 func TestRuleOfPodsNamesItsPools(t *testing.T) {
@@ -35,22 +35,22 @@ func TestRuleOfPodsNamesItsPools(t *testing.T) {
 		c.Access.PodTokens = fakePods{"good": {Namespace: "default", Name: "web", UID: "uid-1", ServiceAccount: "validator"}}
 		c.Access.Pods = podRules("default/validator=3:remote")
 	})
-	h.needs("")
+	h.requireAttention("")
 	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
-	require.Contains(t, h.needs("access-spans-pools")[0].Text, "default, a")
+	require.Contains(t, h.requireAttention("access-spans-pools")[0].Text, "default, a")
 
 	h.change(func(c *api.Config) { c.Access.Pods = podRules("default/validator=3:pool=a:remote") })
-	h.needs("")
+	h.requireAttention("")
 	requireProblem(t, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true}`), http.StatusForbidden, problem.Forbidden, "")
 	require.Equal(t, http.StatusAccepted, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true,"pool":"a"}`).Code)
 	h.release("default", "web", 0, "")
 
-	h.limited(access.RoleViewer, []string{"default"}, nil)
-	h.limited(access.RoleOperator, []string{"other"}, nil)
+	h.limitedToken(access.RoleViewer, []string{"default"}, nil)
+	h.limitedToken(access.RoleOperator, []string{"other"}, nil)
 	h.ofPool("a")
-	h.needs("")
-	h.limited(access.RoleOperator, []string{"default"}, nil)
-	require.Contains(t, h.needs("access-spans-pools")[0].Title, "Tokens of namespace default")
+	h.requireAttention("")
+	h.limitedToken(access.RoleOperator, []string{"default"}, nil)
+	require.Contains(t, h.requireAttention("access-spans-pools")[0].Title, "Tokens of namespace default")
 }
 
 func TestLiftedBanOnKeystoresIsShownForADay(t *testing.T) {
@@ -61,14 +61,14 @@ func TestLiftedBanOnKeystoresIsShownForADay(t *testing.T) {
 		requireProblem(h.T, h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
 			http.StatusConflict, problem.NoKeystores, "")
 		require.Equal(h, http.StatusForbidden, h.do("", http.MethodPut, "/v1/pools/a", external+"}", h.ofPool("a")).Code)
-		h.needs("")
+		h.requireAttention("")
 
 		changed := read[wire.Pool](h.T, h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK))
 		require.Contains(h, changed.Warnings[0], "allows keystores")
-		h.pass(23 * time.Hour)
-		require.Contains(h, h.needs("keystores-allowed")[0].Text, "the-admin")
-		h.pass(time.Hour + time.Second)
-		h.needs("")
+		h.advance(23 * time.Hour)
+		require.Contains(h, h.requireAttention("keystores-allowed")[0].Text, "the-admin")
+		h.advance(time.Hour + time.Second)
+		h.requireAttention("")
 	})
 }
 
@@ -97,7 +97,7 @@ func TestEveryWayToAnExitCountsOnce(t *testing.T) {
 		c.Validators.Beacon = b
 		c.Validators.MaxExitsPerDay = 2
 	})
-	keys := h.held("web", "u1", 3).Keys
+	keys := h.assignKeys("web", "u1", 3).Keys
 	ways := func(key string) [][2]string {
 		return [][2]string{
 			{"/v1/keys/" + key + "/exit", `{}`},
@@ -116,7 +116,7 @@ func TestEveryWayToAnExitCountsOnce(t *testing.T) {
 		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, way[0], way[1]), http.StatusConflict, problem.ExitLimit, "")
 	}
 	require.Len(t, b.submitted, submitted)
-	h.needs("exit-overdue exit-limit") // The clock of the fake state is years behind.
+	h.requireAttention("exit-overdue exit-limit") // The clock of the fake state is years behind.
 	require.InDelta(t, 2, h.metric("pool_exits_today", "default"), 0)
 }
 
@@ -140,37 +140,37 @@ func TestRefusedRequestOfTheEjectorNeedsAttention(t *testing.T) {
 			c.Overview.Reports = reports
 		})
 		h.collectReports()
-		keys := h.held("web", "u1", 2).Keys
+		keys := h.assignKeys("web", "u1", 2).Keys
 		request := func(role access.Role, key string, index int) int {
 			body := fmt.Sprintf(`{"validatorIndex":"%d","validatorPubkey":%q,"blockNumber":15,"acknowledged":false,"later":[{}]}`, index, key)
-			defer h.pass(5 * time.Second)
+			defer h.advance(5 * time.Second)
 			return h.do(role, http.MethodPost, "/v1/exit-requests", body).Code
 		}
 
 		require.Equal(h, http.StatusUnauthorized, request("", keys[0], 77))
-		require.NotContains(h, h.needs("exit-refused")[0].Text, keys[0], "nobody may raise an alarm about a validator")
-		h.pass(21 * time.Minute)
-		h.needs("")
+		require.NotContains(h, h.requireAttention("exit-refused")[0].Text, keys[0], "nobody may raise an alarm about a validator")
+		h.advance(21 * time.Minute)
+		h.requireAttention("")
 
 		require.Equal(h, http.StatusBadRequest, request(access.RoleOperator, keys[0], 78))
 		require.Equal(h, http.StatusBadRequest, request(access.RoleOperator, keys[1], 78))
 		require.Contains(h, h.log.String(), `"exit request refused"`)
-		h.pass(time.Hour)
-		require.Len(h, h.needs("exit-refused"), 2)
+		h.advance(time.Hour)
+		require.Len(h, h.requireAttention("exit-refused"), 2)
 		require.Equal(h, http.StatusOK, request(access.RoleOperator, keys[0], 77))
-		require.Equal(h, keys[1], h.needs("exit-refused")[0].Object)
+		require.Equal(h, keys[1], h.requireAttention("exit-refused")[0].Object)
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, keys[1]), Status: "active_exiting"}},
 		}))
-		h.pass(5 * time.Second)
-		h.needs("")
+		h.advance(5 * time.Second)
+		h.requireAttention("")
 	})
 }
 
 func TestOwnerTakesOverNoRetiredKeyOfAnotherPool(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
-	secret := foreign(t, 1)[0]
+	secret := foreignKeys(t, 1)[0]
 	h.imports(secret)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{unhex(t, h.key(secret).Pubkey)}, Reason: fsm.RetiredOperator, Force: true,

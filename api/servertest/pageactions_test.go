@@ -21,7 +21,7 @@ var asForm = header("Content-Type", "application/x-www-form-urlencoded")
 // openDialog returns a function that submits the dialog with further fields.
 func (h *harness) openDialog(target string) func(fields string, options ...requestOption) int {
 	h.Helper()
-	seen := regexp.MustCompile(`name="seen" value="([^"]*)"`).FindStringSubmatch(h.pageText(target, bearing(h.tokens[access.RoleOperator])))[1]
+	seen := regexp.MustCompile(`name="seen" value="([^"]*)"`).FindStringSubmatch(h.pageText(target, withBearer(h.tokens[access.RoleOperator])))[1]
 	return func(fields string, options ...requestOption) int {
 		return h.do(access.RoleOperator, http.MethodPost, target, "seen="+url.QueryEscape(seen)+"&"+fields, append(options, asForm)...).Code
 	}
@@ -30,13 +30,13 @@ func (h *harness) openDialog(target string) func(fields string, options ...reque
 func TestPageFreesKeysOnlyWithTypedName(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
-	h.held("web", "uid-1", 1)
+	h.assignKeys("web", "uid-1", 1)
 	const target = "/actions/release?object=default/web"
 	submit := h.openDialog(target)
 	before := h.node.proposals()
 	require.Equal(t, http.StatusBadRequest, submit("choice=confirmed&name=we"))
-	require.Equal(t, http.StatusForbidden, submit("choice=proof", bearing(h.tokens[access.RoleViewer])))
-	require.Equal(t, http.StatusNotFound, submit("choice=proof", h.limited(access.RoleOperator, []string{"other"}, nil)))
+	require.Equal(t, http.StatusForbidden, submit("choice=proof", withBearer(h.tokens[access.RoleViewer])))
+	require.Equal(t, http.StatusNotFound, submit("choice=proof", h.limitedToken(access.RoleOperator, []string{"other"}, nil)))
 	require.Equal(t, before, h.node.proposals())
 
 	require.Equal(t, http.StatusSeeOther, submit("choice=proof&name=web"))
@@ -53,14 +53,14 @@ func TestPageFreesKeysOnlyWithTypedName(t *testing.T) {
 func TestPageHasNoSafeReleaseWithoutWitness(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web", "uid-1", 1)
+	h.assignKeys("web", "uid-1", 1)
 	require.Equal(t, http.StatusBadRequest, h.openDialog("/actions/release?object=default/web")("choice=proof"))
 }
 
 func TestPageRetiresOnlyTheKeyAsDescribed(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web", "uid-1", 1)
+	a := h.assignKeys("web", "uid-1", 1)
 	h.release("default", "web", a.Fence, "")
 	target := "/actions/retire?object=" + a.Keys[0]
 	fields := "reason=exited&name=" + a.Keys[0][:10]
@@ -74,7 +74,7 @@ func TestPageRetiresOnlyTheKeyAsDescribed(t *testing.T) {
 func TestPageWithdrawsRequestAndKeepsKeys(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web", "uid-1", 1)
+	h.assignKeys("web", "uid-1", 1)
 	h.allocate("web", "uid-1", 2, "")
 	require.Equal(t, http.StatusSeeOther, h.openDialog("/actions/withdraw?object=default/web")(""))
 	require.Nil(t, h.node.View().Request("default", "web"))
@@ -106,9 +106,9 @@ func TestPageSignIn(t *testing.T) {
 		require.Empty(t, w.Header().Get("Set-Cookie"))
 		require.NotContains(t, w.Body.String()+h.log.String(), "kst_wrong")
 	}
-	require.Contains(t, h.do("", http.MethodGet, "/sign-in", "", certified(access.RoleViewer)).Body.String(),
+	require.Contains(t, h.do("", http.MethodGet, "/sign-in", "", withRoleCertificate(access.RoleViewer)).Body.String(),
 		"Continue with client certificate")
-	require.NotEmpty(t, h.do("", http.MethodPost, "/sign-in", "next=", asForm, certified(access.RoleViewer)).Header().Get("Set-Cookie"))
+	require.NotEmpty(t, h.do("", http.MethodPost, "/sign-in", "next=", asForm, withRoleCertificate(access.RoleViewer)).Header().Get("Set-Cookie"))
 }
 
 func TestPageResumesDeposits(t *testing.T) {
@@ -121,7 +121,7 @@ func TestPageResumesDeposits(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 7},
 	}))
-	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", bearing(h.tokens[access.RoleOperator])))
+	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", withBearer(h.tokens[access.RoleOperator])))
 	require.NotEmpty(t, button)
 	require.Equal(t, http.StatusSeeOther, h.openDialog(button)("name=0x070707"))
 	require.Nil(t, h.node.View().Account(9, address).GetStop())

@@ -33,9 +33,9 @@ func TestPageLeadsToEveryRowOfTheGridThatTheCallerSees(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, withChainClock)
 	all := []string{"mine/web"}
-	h.in("mine", "web", 1)
+	h.allocateIn("mine", "web", 1)
 	for i := range 52 {
-		h.in("foreign", fmt.Sprint("web-", i), 1)
+		h.allocateIn("foreign", fmt.Sprint("web-", i), 1)
 		all = append(all, fmt.Sprint("foreign/web-", i))
 	}
 	require.Len(t, h.rowsOfGrid("/ui/overview"), 12)
@@ -46,7 +46,7 @@ func TestPageLeadsToEveryRowOfTheGridThatTheCallerSees(t *testing.T) {
 	require.Empty(t, h.rowsOfGrid("/ui/epochs?after=9223372036854775807"))
 	require.Equal(t, http.StatusNotFound, h.get("/ui/pools?open=none").Code)
 
-	limited := h.limited(access.RoleViewer, []string{"mine"}, nil)
+	limited := h.limitedToken(access.RoleViewer, []string{"mine"}, nil)
 	for _, target := range []string{"/ui/overview", "/ui/epochs", "/ui/pod?open=mine/web"} {
 		require.Equal(t, all[:1], h.rowsOfGrid(target, limited), target)
 		require.NotContains(t, h.pageText(target, limited), "more row", target)
@@ -67,7 +67,7 @@ func TestPagesOfAKeyAndAPodBeginWithADeadValidator(t *testing.T) {
 			c.Overview.Reports = overview.NewReports(report, inProcess(http.NotFound))
 		})
 		h.collectReports()
-		h.pass(5 * 384 * time.Second)
+		h.advance(5 * 384 * time.Second)
 		require.Regexp(h, `(?s)All keys Key \S+ Failing .*Identifiers`, h.pageWords("/ui/key?open="+key))
 		require.Regexp(h, "(?s)Show its activity Failing .*Identifiers UID uid-1", h.pageWords("/ui/pod?open=default/web"))
 	})

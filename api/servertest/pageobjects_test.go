@@ -40,7 +40,7 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	h := seeded(t)
 	key := h.reusedKey()
 	h.activate(key, 4711)
-	admin := bearing(h.tokens[access.RoleAdmin])
+	admin := withBearer(h.tokens[access.RoleAdmin])
 	require.Regexp(t, "(?s)Retire… Not known .*Holder default/present .*Remote signing Refused.*"+
 		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0"+
 		".*Identifiers Public key "+key+" Seed index 0 m/12381/3600/0/0/0 Fencing token",
@@ -49,8 +49,8 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	require.Contains(t, h.pageWords("/ui/pod?open=default/former"), "It has no keys and no pending request")
 
 	for name, as := range map[string]requestOption{
-		"viewer": bearing(h.tokens[access.RoleViewer]), "pool": h.ofPool("default"),
-		"namespace": h.limited(access.RoleAdmin, []string{"default"}, nil),
+		"viewer": withBearer(h.tokens[access.RoleViewer]), "pool": h.ofPool("default"),
+		"namespace": h.limitedToken(access.RoleAdmin, []string{"default"}, nil),
 	} {
 		page := h.pageText("/ui/key?open="+key, as)
 		require.Contains(t, page, "Only admins without limits see the whole timeline", name)
@@ -61,11 +61,11 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 func TestPagesOfForeignKeysAndPodsLookLikeThoseOfUnknownOnes(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
-	key := h.held("web", "uid-1", 1).Keys[0]
+	key := h.assignKeys("web", "uid-1", 1).Keys[0]
 	unknown := "0x" + strings.Repeat("a", 96)
 	h.node.RaiseFeatureLevel()
 	h.admin(http.MethodPut, "/v1/pools/other", external+"}", http.StatusOK)
-	for _, as := range []requestOption{h.limited(access.RoleOperator, []string{"other"}, nil), h.ofPool("other")} {
+	for _, as := range []requestOption{h.limitedToken(access.RoleOperator, []string{"other"}, nil), h.ofPool("other")} {
 		foreign := h.get("/ui/key?open="+key, as)
 		require.Equal(t, http.StatusNotFound, foreign.Code)
 		require.Equal(t, read[wire.Problem](t, h.get("/ui/key?open="+unknown, as)).Detail,
@@ -97,7 +97,7 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := h.remoteKeys("web", "uid-1", 1).Keys[0]
-	operator := bearing(h.tokens[access.RoleOperator])
+	operator := withBearer(h.tokens[access.RoleOperator])
 	for _, target := range []string{"/assignments", "/assignments?by=key", "/assignments?open=default/web", "/ui/deposits", "/ui/activity"} {
 		page := h.pageText(target, operator)
 		require.Contains(t, page, `href="/ui/key?open=`+key, target)
@@ -120,9 +120,9 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 func TestPageOfAPodListsEachKeyOnce(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-10", "uid-2", 1)
+	h.assignKeys("web-10", "uid-2", 1)
 	var want []string
-	for _, key := range h.held("web-1", "uid-1", 53).Keys {
+	for _, key := range h.assignKeys("web-1", "uid-1", 53).Keys {
 		want = append(want, key[2:18])
 	}
 	require.ElementsMatch(t, want, h.pageRows("key", "/ui/pod?open=default/web-1"))
@@ -139,7 +139,7 @@ func TestPageOfAPodHasItsItemAmongManySimilarOnes(t *testing.T) {
 				Namespace: "default", Pod: pod, Reason: "malformed", Count: 1, First: time.Now(), Last: time.Now(),
 			})
 		}
-		h.reporting()(overview.Report{Refusals: refusals})
+		h.reportSetter()(overview.Report{Refusals: refusals})
 		for _, r := range refusals {
 			page := h.pageWords("/ui/pod?open=default/" + r.Pod)
 			require.Regexp(h, r.Pod+" gets no signatures.*Refused requests to the signer.*Malformed 1", page)
@@ -153,7 +153,7 @@ func TestFollowerAsksTheLeaderForAKeysDutiesButDoesNotHangWithIt(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		f := newForwarder(t)
 		f.node.State = f.leader.node.State
-		key := f.leader.held("web", "uid-1", 1).Keys[0]
+		key := f.leader.assignKeys("web", "uid-1", 1).Keys[0]
 		f.leader.activate(key, 4711)
 		knowsDuties := func(known bool) func(*api.Config) {
 			return func(c *api.Config) {

@@ -24,7 +24,7 @@ import (
 
 const browser = "text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,*/*;q=0.8"
 
-func (h *harness) in(namespace, pod string, keys int64) {
+func (h *harness) allocateIn(namespace, pod string, keys int64) {
 	h.Helper()
 	ask := wire.AllocationRequest{Namespace: namespace, Pod: pod, PodUID: "uid", Keys: keys}
 	h.post(ask, "")
@@ -36,10 +36,10 @@ func TestAssignmentLines(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
 	require.Empty(t, h.get("/assignments").Body.String())
-	h.in("default", "web-1", 2)
-	h.in("staging", "web-0", 1)
-	h.in("default", "web-0", 1)
-	h.in("default", "gone", 1)
+	h.allocateIn("default", "web-1", 2)
+	h.allocateIn("staging", "web-0", 1)
+	h.allocateIn("default", "web-0", 1)
+	h.allocateIn("default", "gone", 1)
 	h.release("default", "gone", h.fence("gone"), "")
 	keys := pubkeys(0, 4)
 	want := fmt.Sprintf("web-0=0x%x\nweb-1=0x%x\nweb-1=0x%x\nstaging/web-0=0x%x\n", keys[3], keys[0], keys[1], keys[2])
@@ -59,12 +59,12 @@ func TestAssignmentsPage(t *testing.T) {
 	h := seeded(t, func(c *api.Config) { c.Validators.Witness = validators.WitnessOperator })
 	page := func() string { return h.get("/assignments", header("Accept", browser)).Body.String() }
 	require.Contains(t, page(), "No pod holds keys.")
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")
 	h.allocate("web-1", "uid-2", 3, "")
 	h.node.generate()
 	h.node.deposit("too-little-money", `the account <0xab> has "1" ETH`)
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 
 	html := page()
 	for _, text := range []string{

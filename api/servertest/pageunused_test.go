@@ -18,7 +18,7 @@ func TestPageSaysOneLineOfUnusedValidators(t *testing.T) {
 	h := newHarness(t)
 	h.withCloud()
 	h.node.restored()
-	admin := bearing(h.tokens[access.RoleAdmin])
+	admin := withBearer(h.tokens[access.RoleAdmin])
 	const hint = "To manage Ethereum validator keys as well, begin with docs/start/run-validators.md"
 	require.Contains(t, h.pageText("/ui/overview", admin), hint)
 	for _, target := range []string{"/ui/overview", "/ui/clouds", "/ui/cluster", "/ui/activity", "/actions/restore", "/actions/transfer"} {
@@ -42,7 +42,7 @@ func TestPageSaysNothingOfCloudsThatAreOff(t *testing.T) {
 func TestPageOmitsWhatOnlyABeaconNodeKnows(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Overview.Network = "custom" })
-	key := h.held("web", "uid-1", 1).Keys[0]
+	key := h.assignKeys("web", "uid-1", 1).Keys[0]
 	for _, target := range []string{"/assignments", "/assignments?by=key", "/ui/pools", "/ui/key?open=" + key, "/ui/pod?open=default/web"} {
 		page := h.pageWords(target)
 		require.NotRegexp(t, "Unknown|Effective|Last signature|Kubernetes node|Duties|custom", page, target)
@@ -55,10 +55,10 @@ func TestPageOmitsWhatOnlyABeaconNodeKnows(t *testing.T) {
 func TestEveryViewHasTheHeadlineOfAnOutage(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		key := h.held("web", "uid-1", 1).Keys[0]
-		h.node.follow("", "")
+		key := h.assignKeys("web", "uid-1", 1).Keys[0]
+		h.node.becomeFollower("", "")
 		h.overview()
-		h.pass(10 * time.Second)
+		h.advance(10 * time.Second)
 		for _, target := range append([]string{"/ui/key?open=" + key, "/ui/pod?open=default/web"}, pageViews...) {
 			page := h.pageText(target)
 			require.Equal(h, "<h1>No leader: nothing is signed or allocated", regexp.MustCompile(`<h1>[^<]*`).FindString(page), target)

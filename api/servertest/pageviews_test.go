@@ -52,12 +52,12 @@ func (h *harness) pageRows(kind, target string) (names []string) {
 func TestPageShowsLimitedCallersOnlyTheirOwn(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.in("mine", "web", 1)
-	h.in("foreign", "web", 1)
+	h.allocateIn("mine", "web", 1)
+	h.allocateIn("foreign", "web", 1)
 	h.withCloud()
 	h.ready()
 	key := hex.EncodeToString(pubkeys(1, 1)[0])
-	limited := h.limited(access.RoleViewer, []string{"mine"}, nil)
+	limited := h.limitedToken(access.RoleViewer, []string{"mine"}, nil)
 	var all, own strings.Builder
 	for _, target := range append([]string{"/assignments?q=" + key[:12], "/assignments?by=key&q=web"}, pageViews...) {
 		for _, refresh := range []string{"", "1"} { // refreshes are cached
@@ -80,7 +80,7 @@ func TestPageListsEveryRowOnce(t *testing.T) {
 	require.Empty(t, h.pageRows("deposit", "/ui/deposits"))
 	const n = 53
 	for i := range n {
-		h.in([]string{"a", "a-b"}[i%2], fmt.Sprint("web-", i), 1)
+		h.allocateIn([]string{"a", "a-b"}[i%2], fmt.Sprint("web-", i), 1)
 	}
 	for target, kind := range map[string]string{
 		"/assignments": "pod", "/assignments?by=key": "key", "/assignments?by=key&q=web": "key", "/ui/deposits": "deposit",
@@ -96,9 +96,9 @@ func TestPageListsEveryRowOnce(t *testing.T) {
 func TestPageSearch(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("teku", "uid-1", 2)
-	h.in("staging", "prysm", 1)
-	free := h.held("gone", "uid-2", 1)
+	a := h.assignKeys("teku", "uid-1", 2)
+	h.allocateIn("staging", "prysm", 1)
+	free := h.assignKeys("gone", "uid-2", 1)
 	h.release("default", "gone", free.Fence, "")
 	held := h.node.View().Allocation("default", "teku")
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
@@ -132,8 +132,8 @@ func TestPageSearch(t *testing.T) {
 func TestPublicPageHasAssignmentsOnly(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
-	held := h.held("web", "uid-1", 1)
-	free := h.held("gone", "uid-2", 1)
+	held := h.assignKeys("web", "uid-1", 1)
+	free := h.assignKeys("gone", "uid-2", 1)
 	h.release("default", "gone", free.Fence, "")
 	for _, target := range pageViews {
 		w := h.do("", http.MethodGet, target, "", header("Accept", browser))
@@ -159,7 +159,7 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 				Namespace: "default", Pod: pod, Reason: "malformed", Count: 1, First: time.Now(), Last: time.Now(),
 			})
 		}
-		h.reporting()(overview.Report{Refusals: refusals})
+		h.reportSetter()(overview.Report{Refusals: refusals})
 
 		page := h.pageText("/ui/assignments")
 		require.Len(h, regexp.MustCompile(`>(Degraded|Failing)<`).FindAllString(page, -1), failing)
@@ -173,13 +173,13 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 func TestScriptsCanSearchAssignments(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	keys := h.held("teku", "uid-1", 2).Keys
-	h.held("prysm", "uid-2", 1)
+	keys := h.assignKeys("teku", "uid-1", 2).Keys
+	h.assignKeys("prysm", "uid-2", 1)
 	require.Equal(t, "teku="+keys[0]+"\nteku="+keys[1]+"\n", h.get("/assignments?q=TEKU&ns=default").Body.String())
 	require.Equal(t, "teku="+keys[1]+"\n", h.get("/assignments?q="+keys[1][:12]).Body.String())
 	found := read[wire.Assignments](t, h.get("/assignments?q="+keys[1], header("Accept", "application/json"))).Assignments
 	require.Len(t, found, 1)
 	require.Equal(t, keys[1:], found[0].Keys)
 	require.Empty(t, h.get("/assignments?q=teku&ns=other").Body.String())
-	require.Empty(t, h.get("/assignments?q="+keys[1], h.limited(access.RoleViewer, []string{"other"}, nil)).Body.String())
+	require.Empty(t, h.get("/assignments?q="+keys[1], h.limitedToken(access.RoleViewer, []string{"other"}, nil)).Body.String())
 }

@@ -37,9 +37,9 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t)
 	key := h.remoteKeys("web", "u1", 1).Keys[0]
-	h.held("files", "u2", 2)
-	own := h.limited(access.RoleOperator, []string{"default"}, nil)
-	other := h.limited(access.RoleOperator, []string{"other"}, nil)
+	h.assignKeys("files", "u2", 2)
+	own := h.limitedToken(access.RoleOperator, []string{"default"}, nil)
+	other := h.limitedToken(access.RoleOperator, []string{"other"}, nil)
 	for targets, status := range map[string]int{
 		`{}`: 400, `{"pods":["web"]}`: 400, `{"pubkeys":["0x12"]}`: 400, `{"all":true,"pods":["default/typo"]}`: 404, `{"pools":["typo"]}`: 404,
 	} {
@@ -48,12 +48,12 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["other/web"]}`} {
 		require.Equal(t, http.StatusForbidden, h.pause(targets, own).Code, targets)
 	}
-	h.needs("")
+	h.requireAttention("")
 
 	require.Zero(t, read[wire.Pauses](t, h.pause(`{"pods":["default/web"]}`, own)).KeystoreKeys)
 	last := lastAudit(h.node.View())
 	require.Equal(t, "signing.pause pod default/web migration", last.GetAction()+" "+last.GetObject()+" "+last.GetDetail())
-	require.Equal(t, "keysteward resume --pod default/web", h.needs("signing-paused", own)[0].Command)
+	require.Equal(t, "keysteward resume --pod default/web", h.requireAttention("signing-paused", own)[0].Command)
 	require.Equal(t, "migration", read[wire.Key](t, h.get("/v1/keys/"+key)).Pause.Reason)
 	require.Empty(t, read[wire.Pauses](t, h.get("/v1/signing/pauses", other)).Pauses)
 	require.Equal(t, http.StatusForbidden, h.get("/actions/unpause?object=pod+default/web", other).Code)
@@ -61,13 +61,13 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	all := read[wire.Pauses](t, h.pause(`{"pools":["default"]}`))
 	require.Equal(t, []any{2, []string{"default/files"}, 2}, []any{all.KeystoreKeys, all.KeystorePods, len(all.Pauses)})
 	require.Equal(t, http.StatusSeeOther, h.openDialog("/actions/unpause?object=pool+default")(""))
-	require.Len(t, h.needs("signing-paused"), 1, "the pod stays paused")
+	require.Len(t, h.requireAttention("signing-paused"), 1, "the pod stays paused")
 }
 
 func TestPauseDoesNotNameAFormerHolderInQuarantineWithProof(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Hour })
-	key := h.held("files", "u2", 2).Keys[0]
+	key := h.assignKeys("files", "u2", 2).Keys[0]
 	h.admin(http.MethodPost, "/v1/keys/"+key+"/retire", `{"reason":"leaked","force":true}`, http.StatusOK)
 	require.Equal(t, 2, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
 	fence := h.node.View().Allocation("default", "files").GetFence()
@@ -82,7 +82,7 @@ func TestNoPodGetsTheKeystoreOfAKeyThatRunsElsewhere(t *testing.T) {
 	h := withSigner(t, func(c *api.Config) { c.Validators.RestAfterProof = time.Minute })
 	a := h.remoteKeys("web", "u1", 1)
 	h.signedElsewhere(a.Keys[0])
-	require.Contains(t, h.needs("key-runs-elsewhere")[0].Text, "attested in epoch 7")
+	require.Contains(t, h.requireAttention("key-runs-elsewhere")[0].Text, "attested in epoch 7")
 	h.release("default", "web", a.Fence, "")
 	_, recipient := newRecipient(t, wire.KEMX25519)
 	keystores := wire.AllocationRequest{Namespace: "default", Pod: "files", PodUID: "u2", Keys: 1, Recipient: recipient}
@@ -105,7 +105,7 @@ func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
 	for _, level := range []uint32{fsm.PoolLevel, fsm.SafeguardLevel} {
 		h := withHistory(t)
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
-		key := h.held("files", "u1", 1).Keys[0]
+		key := h.assignKeys("files", "u1", 1).Keys[0]
 		_, recipient := newRecipient(t, wire.KEMX25519)
 		ask := func(pod string) *responseRecorder {
 			return h.post(wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "u1", Keys: 1, Recipient: recipient}, "")
@@ -150,18 +150,18 @@ func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
 	require.NotZero(t, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).Pause)
 	h.pause(pod)
 	require.Equal(t, http.StatusOK, resume(owner))
-	require.Len(t, h.needs("signing-paused"), 1, "the operator's pause applies to every pool, so the owner cannot end it")
+	require.Len(t, h.requireAttention("signing-paused"), 1, "the operator's pause applies to every pool, so the owner cannot end it")
 	require.Equal(t, http.StatusForbidden, resume(owner))
 	h.pause(pod, owner)
-	require.Equal(t, http.StatusOK, resume(bearing(h.tokens[access.RoleOperator])))
-	h.needs("")
+	require.Equal(t, http.StatusOK, resume(withBearer(h.tokens[access.RoleOperator])))
+	h.requireAttention("")
 
 	h.pause(pod, owner)
 	h.release("default", "web", int64(h.node.View().Allocation("default", "web").GetFence()), "")
 	next := h.remoteKeys("web", "u2", 1)
 	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause, "the pod's next UID is in the pool default")
 	require.Equal(t, http.StatusOK, resume(owner))
-	h.needs("")
+	h.requireAttention("")
 }
 
 func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
@@ -177,11 +177,11 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 		Token: &fsmpb.Token{Name: "lido", Role: "operator", Sha256: hash[:], Pools: []string{"lido"}},
 	}))
 	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["default/web"]}`} {
-		require.Equal(t, http.StatusForbidden, h.pause(targets, bearing(token)).Code, targets)
+		require.Equal(t, http.StatusForbidden, h.pause(targets, withBearer(token)).Code, targets)
 	}
 	h.pause(`{"pools":["default"],"pods":["default/web"],"pubkeys":["` + key + `"]}`)
-	require.Len(t, read[wire.Pauses](t, h.pause(`{"pools":["lido"]}`, bearing(token))).Pauses, 1)
-	require.Len(t, h.needs("signing-paused", bearing(token)), 1)
+	require.Len(t, read[wire.Pauses](t, h.pause(`{"pools":["lido"]}`, withBearer(token))).Pauses, 1)
+	require.Len(t, h.requireAttention("signing-paused", withBearer(token)), 1)
 }
 
 func TestConfirmedKeyWaitsForTheChainIfThereIsABeaconNode(t *testing.T) {
@@ -189,13 +189,13 @@ func TestConfirmedKeyWaitsForTheChainIfThereIsABeaconNode(t *testing.T) {
 	h := withSigner(t, func(c *api.Config) {
 		c.Validators.KeyDuties = func(uint64) (beacon.KeyDuties, bool) { return beacon.KeyDuties{}, false }
 	})
-	secret := foreign(t, 1)[0]
+	secret := foreignKeys(t, 1)[0]
 	h.imports(secret)
 	k := h.key(secret)
 	h.confirm(access.RoleOperator, k.Pubkey, k.Fence)
 	require.Contains(t, h.key(secret).RestsUntil, "two epochs without activity")
 	h.signedElsewhere(k.Pubkey)
-	require.Contains(t, h.needs("key-runs-elsewhere")[0].Text, k.Pubkey)
+	require.Contains(t, h.requireAttention("key-runs-elsewhere")[0].Text, k.Pubkey)
 	require.EqualValues(t, 7, h.key(secret).ActiveEpoch)
 
 	body := fmt.Sprintf(`{"fence":%d,"withoutChainCheck":true}`, k.Fence)
@@ -218,12 +218,12 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 			c.Overview = overview.Config{Reports: reports, Genesis: began.Add(-100 * epoch), Epoch: epoch}
 		})
 		h.collectReports()
-		h.pass(3*epoch - time.Second)
-		h.needs("")
-		h.pass(2 * time.Second)
-		require.Len(h, h.needs("duties-missed"), 1, "the validator of the new key may not be active yet")
+		h.advance(3*epoch - time.Second)
+		h.requireAttention("")
+		h.advance(2 * time.Second)
+		require.Len(h, h.requireAttention("duties-missed"), 1, "the validator of the new key may not be active yet")
 		require.Equal(h, 3, h.overview().Duties.SilentKeys)
-		h.held("with-keystores", "u3", 1)
+		h.assignKeys("with-keystores", "u3", 1)
 		require.Contains(h, h.get("/ui/overview", header("Accept", "text/html")).Body.String(), `"/assignments?by=key&amp;state=silent"`)
 		require.Len(h, h.pageRows("key", "/assignments?by=key&state=silent"), 3)
 
@@ -241,26 +241,26 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		}}
 		refusing := report
 		own.Store(&report)
-		h.pass(5 * time.Second)
-		require.Contains(h, h.needs("keys-idle duties-missed")[1].Text, "was not asked")
+		h.advance(5 * time.Second)
+		require.Contains(h, h.requireAttention("keys-idle duties-missed")[1].Text, "was not asked")
 		o := h.overview()
 		require.Equal(h, []any{int64(5), 1, 0}, []any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})
-		require.Len(h, h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)
+		require.Len(h, h.overview(h.limitedToken(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)
 		require.Equal(h, wire.ChainDuties{Epoch: 101, Ended: o.ChainDuties.Ended},
-			h.overview(h.limited(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
+			h.overview(h.limitedToken(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
 
-		operator := bearing(h.tokens[access.RoleOperator])
+		operator := withBearer(h.tokens[access.RoleOperator])
 		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`, h.pageText("/ui/overview", operator))
 		require.Regexp(h, `(?s)Pause signing.*Failing.*0 of 2 attestations`, h.pageText("/ui/pod?open=default/web", operator))
 
 		refusing.Refusals = []wire.SigningRefusals{{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now}}
 		own.Store(&refusing)
-		h.pass(5 * time.Second)
+		h.advance(5 * time.Second)
 		require.Equal(h, wire.MissReasonRefused, h.overview().ChainDuties.Pods[0].Why)
-		require.Contains(h, h.needs("keys-idle duties-missed")[1].Action, "The cluster could not answer")
-		h.pass(3 * epoch)
+		require.Contains(h, h.requireAttention("keys-idle duties-missed")[1].Action, "The cluster could not answer")
+		h.advance(3 * epoch)
 		require.Empty(h, h.overview().ChainDuties.Pods, "outdated")
-		require.Contains(h, h.needs("duties-missed")[0].Text, "in two epochs")
+		require.Contains(h, h.requireAttention("duties-missed")[0].Text, "in two epochs")
 	})
 }
 
@@ -286,14 +286,14 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		reports := overview.NewReports(func() overview.Report { return report }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 		h.collectReports()
-		h.pass(5 * time.Second)
-		items := h.needs("block-lost")
+		h.advance(5 * time.Second)
+		items := h.requireAttention("block-lost")
 		require.Len(h, items, 1)
 		require.Equal(h, "ns/isolated", items[0].Object)
 
 		const path = "/v1/allocations/ns/isolated?fence=0"
 		require.Equal(h, http.StatusNotFound, h.do(access.RoleOperator, http.MethodDelete, path+"&podUid=other", "").Code)
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, path, "").Code)
-		require.Contains(h, h.needs("block-missed")[0].Text, "It was signed", "the reason outlasts the pod")
+		require.Contains(h, h.requireAttention("block-missed")[0].Text, "It was signed", "the reason outlasts the pod")
 	})
 }

@@ -100,13 +100,13 @@ func cloudWithPeople(t *testing.T) *harness {
 func TestPersonGetsOnlyTheUsersThatNameHer(t *testing.T) {
 	t.Parallel()
 	h := cloudWithPeople(t)
-	sessions := []requestOption{bearing(h.commandLineOf(h.browserOf(person("alice", "admin"))))}
+	sessions := []requestOption{withBearer(h.commandLineOf(h.browserOf(person("alice", "admin"))))}
 	for _, role := range []string{"user", "viewer", "operator"} {
 		sessions = append(sessions, h.browserOf(person("alice", role)))
 	}
 	for _, alice := range sessions {
 		w := h.kubeconfig(ofR1, alice)
-		require.Equal(t, "alice@r1", loaded(t, w).CurrentContext)
+		require.Equal(t, "alice@r1", loadKubeconfig(t, w).CurrentContext)
 		require.NotContains(t, w.Body.String(), "client-key")
 		require.Equal(t, "alice@example.org", h.lastCaller().GetName())
 		for _, other := range []string{ofR1 + "?user=jane", ofAll + "?user=bob&exec=true", "-missing" + ofAll} {
@@ -115,9 +115,9 @@ func TestPersonGetsOnlyTheUsersThatNameHer(t *testing.T) {
 		require.Equal(t, []wire.OwnCloud{{Project: "p", Cloud: "c", User: "alice", Namespace: "ns", References: []string{"r1", "r2"}}},
 			read[wire.OwnClouds](t, h.get("/v1/session/clouds", alice)).Clouds)
 	}
-	require.InDelta(t, 3*len(sessions), h.refused("identity"), 0)
+	require.InDelta(t, 3*len(sessions), h.deniedCount("identity"), 0)
 	require.Contains(t, h.log.String(), "alice@example.org is not the user")
-	require.Equal(t, "bob@r1", loaded(t, h.kubeconfig(ofR1, h.browserOf(person("bob", "user")))).CurrentContext)
+	require.Equal(t, "bob@r1", loadKubeconfig(t, h.kubeconfig(ofR1, h.browserOf(person("bob", "user")))).CurrentContext)
 	unverified := h.browserOf(access.User{Subject: "alice@example.org", Groups: []string{"user"}})
 	require.Contains(t, h.kubeconfig(ofR1, unverified).Body.String(), "no verified email address")
 
@@ -138,7 +138,7 @@ func TestPersonWhoIsRemovedDuringHerRequestIsRefused(t *testing.T) {
 		return nil
 	}
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?exec=true", alice).Code)
-	require.InDelta(t, 1, h.refused("identity"), 0)
+	require.InDelta(t, 1, h.deniedCount("identity"), 0)
 	require.Regexp(t, "no longer names .*alice@example.org", h.log.String())
 }
 
@@ -146,11 +146,11 @@ func TestEveryRouteForPeopleWithTheRoleUser(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, withPeople(t))
 	open := []string{"GET /v1/session", "GET /v1/cluster", "GET /ui/{view}"}
-	adminsCommandLine := bearing(h.commandLineOf(h.browserOf(person("kim", "admin"))))
+	adminsCommandLine := withBearer(h.commandLineOf(h.browserOf(person("kim", "admin"))))
 	for _, as := range []requestOption{adminsCommandLine, h.browserOf(person("alice", "user"))} {
 		for _, r := range routes() {
 			name := r.Method + " " + r.Path
-			permitted := has("anyone people", routeRights[name].roles) || slices.Contains(open, name)
+			permitted := hasWord("anyone people", routeRights[name].roles) || slices.Contains(open, name)
 			requireDecision(t, permitted, h.callRoute(r, "default", as), name)
 		}
 		require.Empty(t, read[wire.Cluster](t, h.get("/v1/cluster", as)).Nodes)
@@ -163,20 +163,20 @@ func TestCodeNeedsItsVerifierWithinAMinute(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		browser := h.browserOf(person("alice", "user"))
-		h.pass(3 * time.Hour)
+		h.advance(3 * time.Hour)
 		code := h.codeOf(browser)
 		h.change() // another node
 		require.Contains(h, h.redeem(code, "foreign").Body.String(), "another attempt")
-		h.pass(59 * time.Second)
-		session := bearing(read[wire.SessionToken](h.T, h.redeem(code, codeVerifier)).Token)
-		h.pass(time.Second)
+		h.advance(59 * time.Second)
+		session := withBearer(read[wire.SessionToken](h.T, h.redeem(code, codeVerifier)).Token)
+		h.advance(time.Second)
 		require.Equal(h, http.StatusUnauthorized, h.redeem(code, codeVerifier).Code)
-		require.InDelta(h, 2, h.refused("sign-in-code"), 0)
+		require.InDelta(h, 2, h.deniedCount("sign-in-code"), 0)
 		require.Contains(h, h.log.String(), "the code of alice@example.org is older than a minute")
 		require.NotContains(h, h.log.String(), code)
 
 		require.Equal(h, http.StatusOK, h.get("/v1/session", session).Code)
-		h.pass(59 * time.Minute)
+		h.advance(59 * time.Minute)
 		require.Equal(h, http.StatusUnauthorized, h.get("/v1/session", session).Code, "it ends with the browser's session")
 	}, withPeople(t))
 }
@@ -189,11 +189,11 @@ func TestCookieCodeAndTokenCannotReplaceEachOther(t *testing.T) {
 	encrypted := strings.TrimPrefix(token, "kss_")
 	asCookie := func(r *http.Request) { r.Header.Set("Cookie", access.SessionCookie+"="+encrypted) }
 	require.Equal(t, http.StatusUnauthorized, h.do("", http.MethodGet, "/v1/session", "", asCookie).Code)
-	require.Equal(t, http.StatusUnauthorized, h.get("/v1/session", bearing("kss_"+h.codeOf(browser))).Code)
+	require.Equal(t, http.StatusUnauthorized, h.get("/v1/session", withBearer("kss_"+h.codeOf(browser))).Code)
 	require.Equal(t, http.StatusUnauthorized, h.redeem(encrypted, codeVerifier).Code)
 
 	crossSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
-	for _, as := range [][]requestOption{{bearing(token)}, {browser, crossSite}, {browser, crossSite, bearing(token)}} {
+	for _, as := range [][]requestOption{{withBearer(token)}, {browser, crossSite}, {browser, crossSite, withBearer(token)}} {
 		require.Equal(t, http.StatusForbidden, h.do("", http.MethodPost, confirmPage, "", as...).Code)
 	}
 	require.NotContains(t, h.get(confirmPage, browser).Body.String(), "code=", "only the click creates a code")
@@ -205,8 +205,8 @@ func TestCommandLineSessionAtOtherNodes(t *testing.T) {
 	t.Parallel()
 	leader := cloudWithPeople(t)
 	h := newHarness(t, withPeople(t), func(c *api.Config) { c.HTTP.Members = inProcess(leader.server.ServeForwarded) })
-	h.node.follow("node-b", "https://b.example:7400")
-	admin := bearing(h.commandLineOf(h.browserOf(person("alice", "admin"))))
+	h.node.becomeFollower("node-b", "https://b.example:7400")
+	admin := withBearer(h.commandLineOf(h.browserOf(person("alice", "admin"))))
 	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, admin).Code)
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=jane", admin).Code, "forwarding gives her no admin's rights")
 

@@ -28,7 +28,7 @@ func asPod(t *testing.T) *harness {
 
 func (h *harness) postAs(token, body string) *httptest.ResponseRecorder {
 	h.Helper()
-	return h.do("", http.MethodPost, "/v1/allocations", body, bearing(token))
+	return h.do("", http.MethodPost, "/v1/allocations", body, withBearer(token))
 }
 
 func TestPodRequestsItsKeys(t *testing.T) {
@@ -62,10 +62,10 @@ func TestPodRequestsItsKeys(t *testing.T) {
 func TestPodSeesItsOwnOnly(t *testing.T) {
 	t.Parallel()
 	h := asPod(t)
-	mine := h.held("web", "uid-1", 2)
-	theirs := h.held("db", "uid-3", 1)
+	mine := h.assignKeys("web", "uid-1", 2)
+	theirs := h.assignKeys("db", "uid-3", 1)
 	get := func(path string) int {
-		return h.do("", http.MethodGet, path, "", bearing(podToken("web-1"))).Code
+		return h.do("", http.MethodGet, path, "", withBearer(podToken("web-1"))).Code
 	}
 	require.Equal(t, http.StatusOK, get("/v1/allocations/default/web"))
 	require.Equal(t, http.StatusForbidden, get("/v1/allocations/default/db"))
@@ -83,10 +83,10 @@ func TestPodSeesItsOwnOnly(t *testing.T) {
 func TestPodReleasesItsKeys(t *testing.T) {
 	t.Parallel()
 	h := asPod(t)
-	a := h.held("web", "uid-1", 1)
+	a := h.assignKeys("web", "uid-1", 1)
 	release := func(token, name, more string) *httptest.ResponseRecorder {
 		return h.do("", http.MethodDelete, fmt.Sprintf("/v1/allocations/default/%s?fence=%d%s", name, a.Fence, more),
-			"", bearing(podToken(token)))
+			"", withBearer(podToken(token)))
 	}
 	proposals := h.node.proposals()
 	requireProblem(t, release("db", "web", ""), http.StatusForbidden, problem.Forbidden, "")

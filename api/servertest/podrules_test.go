@@ -25,9 +25,9 @@ func TestPodsWithoutRuleAreDenied(t *testing.T) {
 	for token, needs := range map[string]string{"account": "default/default", "abroad": "other/validator"} {
 		p := requireProblem(t, h.postAs(podToken(token), `{"keys":1}`), http.StatusForbidden, problem.Forbidden, "")
 		require.Contains(t, p.Detail, needs)
-		requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", bearing(podToken(token))), http.StatusForbidden, problem.Forbidden, "")
+		requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(podToken(token))), http.StatusForbidden, problem.Forbidden, "")
 	}
-	require.InDelta(t, 4, h.refused("pod-not-listed"), 0)
+	require.InDelta(t, 4, h.deniedCount("pod-not-listed"), 0)
 	p := requireProblem(t, h.postAs(podToken("good"), `{"keys":4}`), http.StatusBadRequest, problem.InvalidField, "keys")
 	require.Contains(t, p.Detail, "between 1 and 3")
 	require.Zero(t, h.node.proposals(), "none of them proposes a command")
@@ -76,7 +76,7 @@ func TestPodsOutsideAllowedNamespaces(t *testing.T) {
 	require.Equal(t, "uid-4 "+p.Detail, <-denied)
 	requireProblem(t, h.postAs(podToken("account"), `{"keys":1}`), http.StatusForbidden, problem.Forbidden, "")
 	require.Contains(t, <-denied, "--pods")
-	require.InDelta(t, 1, h.refused("namespace-not-allowed"), 0)
+	require.InDelta(t, 1, h.deniedCount("namespace-not-allowed"), 0)
 	require.NotEqual(t, http.StatusForbidden, h.postAs(podToken("good"), `{"keys":1}`).Code)
 	require.Empty(t, denied)
 }

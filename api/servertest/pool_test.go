@@ -16,7 +16,7 @@ import (
 func TestKeysArePaged(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 5)
+	a := h.assignKeys("web-0", "uid-1", 5)
 	h.allocate("web-1", "uid-1", 2, "")
 	h.node.generate()
 
@@ -116,8 +116,8 @@ func TestAllocationsOfPods(t *testing.T) {
 	h := seeded(t)
 	require.Empty(t, read[wire.Assignments](t, h.get("/v1/allocations")).Assignments)
 	requireProblem(t, h.get("/v1/allocations/default/web-0"), http.StatusNotFound, problem.NotFound, "")
-	a := h.held("web-1", "uid-1", 1)
-	b := h.held("web-0", "uid-2", 2)
+	a := h.assignKeys("web-1", "uid-1", 1)
+	b := h.assignKeys("web-0", "uid-2", 2)
 	list := read[wire.Assignments](t, h.get("/v1/allocations"))
 	require.Equal(t, []wire.Allocation{b, a}, list.Assignments)
 	require.Equal(t, "cluster-1", list.ClusterID)

@@ -84,7 +84,7 @@ func TestFullPoolSetsEveryFieldAndIsStoredWhole(t *testing.T) {
 	stored := roundTrip("full")
 	require.Equal(t, []string{"PoolSettings.external"}, unsetSettings(stored), "give every other setting a field in the API")
 
-	require.Contains(t, h.pageText("/ui/pools", bearing(h.tokens[access.RoleOperator])), "bids from http://127.0.0.1:1/a, http://localhost:1")
+	require.Contains(t, h.pageText("/ui/pools", withBearer(h.tokens[access.RoleOperator])), "bids from http://127.0.0.1:1/a, http://localhost:1")
 	audit := h.admin(http.MethodGet, "/v1/audit", "", http.StatusOK).Body.String()
 	fields := stored.Descriptor().Fields()
 	for i := range fields.Len() {

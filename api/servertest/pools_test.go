@@ -153,7 +153,7 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 	keys := map[string]string{}
 	for _, pool := range []string{"mine", "secret"} {
 		h.admin(http.MethodPut, "/v1/pools/"+pool, strings.Replace(external, "external", "cluster", 1)+"}", http.StatusOK)
-		a := h.held("pod-"+pool, "uid-"+pool, 1)
+		a := h.assignKeys("pod-"+pool, "uid-"+pool, 1)
 		h.admin(http.MethodDelete, fmt.Sprintf("/v1/allocations/default/pod-%s?fence=%d", pool, a.Fence), "", http.StatusNoContent)
 		h.admin(http.MethodPost, "/v1/keys/move", fmt.Sprintf(`{"pool":%q,"pubkeys":[%q]}`, pool, a.Keys[0]), http.StatusNoContent)
 		keys[pool] = a.Keys[0]
@@ -163,7 +163,7 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 	token, hash := access.NewToken()
 	h.admin(http.MethodPost, "/v1/tokens", `{"name":"m","role":"admin","pools":["mine"],"sha256":"`+hash+`"}`, http.StatusOK)
 	do := func(method, path, body string) *httptest.ResponseRecorder {
-		return h.do("", method, path, body, bearing(token))
+		return h.do("", method, path, body, withBearer(token))
 	}
 	for _, path := range []string{
 		"/v1/keys", "/v1/deposits", "/v1/allocations", "/assignments", "/assignments.csv", "/v1/pools", "/v1/overview",

@@ -40,9 +40,9 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 		timetest.Run(t, func(t *testing.T) {
 			h := start(t)
 			require.Empty(t, h.overview().Outage)
-			h.node.follow("", "")
+			h.node.becomeFollower("", "")
 			require.Empty(t, h.overview().Outage, "an election is no outage")
-			h.pass(10 * time.Second)
+			h.advance(10 * time.Second)
 			require.Equal(t, "No leader: "+headline, h.overview().Outage)
 
 			silent := inProcess(func(http.ResponseWriter, *http.Request) {})
@@ -50,7 +50,7 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 				c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a"} }, silent)
 			})
 			h.collectReports()
-			h.pass(10 * time.Second)
+			h.advance(10 * time.Second)
 			require.Equal(t, "No majority: "+headline, h.overview().Outage)
 		})
 	}
@@ -69,10 +69,10 @@ func TestCloudsThatAreTurnedOffRaiseNoItems(t *testing.T) {
 		h.act("instantiate")
 		h.install()
 		h.request("r1")
-		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_DENIED, because("denied", "by policy"))
-		h.needs("cloud-failed")
+		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_DENIED, withReason("denied", "by policy"))
+		h.requireAttention("cloud-failed")
 		h.change(withoutClouds)
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -83,7 +83,7 @@ func TestRestoreThatDiscardsTheOnlyKeysStillConcernsValidators(t *testing.T) {
 	v := h.unsealed(kek)
 	h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
 	h.node.RaiseFeatureLevel()
-	_, file := h.snapshot(v, "/v1/snapshot")
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
 	require.True(t, h.overview().Unused.Validators)
 	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
 	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}))

@@ -32,7 +32,7 @@ import (
 // restorable is a sealing harness that restores backups.
 func restorable(t *testing.T) (h *harness, v *seal.Sealer, folder string) {
 	t.Helper()
-	h, v = sealing(t)
+	h, v = newEncryptingHarness(t)
 	folder = t.TempDir()
 	h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(folder, nil) })
 	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
@@ -48,9 +48,9 @@ func (h *harness) restore(file []byte, query string) *httptest.ResponseRecorder 
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	h, v, folder := restorable(t)
-	h.held("web", "u1", 2)
-	m, file := h.snapshot(v, "/v1/snapshot")
-	h.held("db", "u1", 1)
+	h.assignKeys("web", "u1", 2)
+	m, file := h.verifiedBackup(v, "/v1/snapshot")
+	h.assignKeys("db", "u1", 1)
 	before := h.node.View().Meta().GetAppliedIndex()
 
 	w := h.restore(file, "")
@@ -79,8 +79,8 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
 	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
-	retired := h.held("web", "u1", 1).Keys[0]
-	_, file := h.snapshot(v, "/v1/snapshot")
+	retired := h.assignKeys("web", "u1", 1).Keys[0]
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
 	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire", `{"reason":"the owner runs it","force":true}`)
 	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
 	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}))
@@ -106,8 +106,8 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 func TestRestoreIntoAnotherCluster(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.held("web", "u1", 2)
-	_, file := h.snapshot(v, "/v1/snapshot")
+	h.assignKeys("web", "u1", 2)
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
 
 	to, _, _ := restorable(t)
 	to.node.Machine = fsm.New()
@@ -126,9 +126,9 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 func TestInvalidRestoresAreRejected(t *testing.T) {
 	t.Parallel()
 	h, v, folder := restorable(t)
-	h.held("web", "u1", 2)
-	_, file := h.snapshot(v, "/v1/snapshot")
-	other, otherSealer := sealing(t)
+	h.assignKeys("web", "u1", 2)
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
+	other, otherSealer := newEncryptingHarness(t)
 	foreignKEK, _ := kekOf(t, other, "b")
 	altered := bytes.Clone(file)
 	altered[len(altered)/2] ^= 1
@@ -174,8 +174,8 @@ func TestInvalidRestoresAreRejected(t *testing.T) {
 func TestRestoreOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.held("web", "u1", 2)
-	_, file := h.snapshot(v, "/v1/snapshot")
+	h.assignKeys("web", "u1", 2)
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
 	h.node.onPropose = func(apply func() (any, error)) (any, error) {
 		_, _ = apply()
 		return nil, node.ErrUnknownOutcome
@@ -207,9 +207,9 @@ func TestRestoreOfUnknownOutcome(t *testing.T) {
 func TestRestoreNeedsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
-		h, v := sealing(t)
+		h, v := newEncryptingHarness(t)
 		h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
-		_, file := h.snapshot(v, "/v1/snapshot")
+		_, file := h.verifiedBackup(v, "/v1/snapshot")
 		requireProblem(t, h.restore(file, "?forceOlder=true"), http.StatusConflict, problem.FeatureLevel, "")
 	})
 }
@@ -218,8 +218,8 @@ func TestRestoreNeedsFeatureLevel(t *testing.T) {
 func TestRestoreOnAFollower(t *testing.T) {
 	t.Parallel()
 	h, v, folder := restorable(t)
-	_, file := h.snapshot(v, "/v1/snapshot")
-	h.node.follow("node-b", "https://b.example:7400")
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	//nolint:usetesting // as h.do has it
 	r := httptest.NewRequestWithContext(context.Background(), http.MethodPut,
 		"/v1/snapshot?forceOlder=true", &untouched{T: t, Reader: bytes.NewReader(file)})
@@ -246,8 +246,8 @@ func (u *untouched) Read([]byte) (int, error) {
 func TestRestoreOfWhatAnotherClusterStored(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
-	h.held("web", "u1", 2)
-	m, file := h.snapshot(v, "/v1/snapshot")
+	h.assignKeys("web", "u1", 2)
+	m, file := h.verifiedBackup(v, "/v1/snapshot")
 	restoreStored := func(name string) *httptest.ResponseRecorder {
 		return h.do(access.RoleAdmin, http.MethodPost, "/v1/backups/"+name+"/restore?forceOlder=true", "")
 	}

@@ -35,7 +35,7 @@ var leaderOnly = []string{
 func TestFollowerRedirectsToTheLeader(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	for _, line := range leaderOnly {
 		method, target, _ := strings.Cut(line, " ")
 		w := h.do(access.RoleAdmin, method, target, "")
@@ -60,7 +60,7 @@ func TestWithoutLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := seeded(t)
-			h.node.follow(leader[0], leader[1])
+			h.node.becomeFollower(leader[0], leader[1])
 			for _, line := range leaderOnly {
 				method, target, _ := strings.Cut(line, " ")
 				w := h.do(access.RoleAdmin, method, target, "")
@@ -75,7 +75,7 @@ func TestWithoutLeader(t *testing.T) {
 func TestRedirectLeadsOnlyToTheLeader(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	w := h.get("http://evil.example/v1/keys?limit=2")
 	require.Equal(t, "https://b.example:7400/v1/keys?limit=2", w.Header().Get("Location"))
 }
@@ -83,8 +83,8 @@ func TestRedirectLeadsOnlyToTheLeader(t *testing.T) {
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "u", 1)
-	h.node.follow("node-b", "https://b.example:7400")
+	h.assignKeys("web-0", "u", 1)
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	for _, target := range []string{
 		"/v1/allocations?consistency=stale",
 		"/v1/allocations/default/web-0?consistency=stale",

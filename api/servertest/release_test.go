@@ -17,7 +17,7 @@ import (
 func TestReleaseIsProofWithoutWitness(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 2)
+	a := h.assignKeys("web-0", "uid-1", 2)
 	requireProblem(t, h.release("default", "web-0", a.Fence-1, ""), 409, problem.StaleFence, "")
 	requireProblem(t, h.release("default", "web-0", a.Fence+1, ""), 409, problem.StaleFence, "")
 	requireProblem(t, h.release("default", "web-1", a.Fence, ""), 404, problem.NotFound, "")
@@ -53,7 +53,7 @@ func TestProofByWitness(t *testing.T) {
 				cfg.Validators.Witness = c.witness
 				cfg.Validators.RestAfterProof = c.rest
 			})
-			a := h.held("web-0", "uid-1", 1)
+			a := h.assignKeys("web-0", "uid-1", 1)
 			require.Equal(t, http.StatusNoContent, h.release("default", "web-0", a.Fence, c.more).Code)
 			r := h.node.proposed[len(h.node.proposed)-1].GetRelease()
 			require.Equal(t, c.want.GetKind(), r.GetProof().GetKind())
@@ -70,7 +70,7 @@ func TestQuarantineAfterRelease(t *testing.T) {
 		c.Validators.Witness = validators.WitnessOperator
 		c.Validators.RestAfterProof = 384 * time.Second
 	})
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	h.release("default", "web-0", a.Fence, "")
 	s := read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0"))
 	require.Equal(t, wire.AllocationStateResting, s.Allocation.State)
@@ -89,7 +89,7 @@ func TestQuarantineAfterRelease(t *testing.T) {
 func TestReleaseAffectsOneUID(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.held("web-0", "uid-1", 1)
+	h.assignKeys("web-0", "uid-1", 1)
 	require.Equal(t, http.StatusAccepted, h.allocate("web-0", "uid-2", 1, "").Code)
 	const stopped = "&confirmStopped=true&podUid=uid-1"
 	require.Equal(t, http.StatusNoContent, h.release("default", "web-0", h.fence("web-0"), stopped).Code)

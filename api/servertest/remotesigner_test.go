@@ -91,7 +91,7 @@ func TestPodKeepsItsKindOfKeys(t *testing.T) {
 	p := requireProblem(t, keystores("web-0", "uid-1"), http.StatusConflict, problem.CustodyFixed, "")
 	require.Contains(t, p.Detail, "default/web-0")
 
-	h.held("web-1", "uid-2", 1)
+	h.assignKeys("web-1", "uid-2", 1)
 	requireProblem(t, h.post(remoteRequest("web-1", "uid-2", 1), ""), http.StatusConflict, problem.CustodyFixed, "")
 }
 
@@ -116,8 +116,8 @@ func (h *harness) signed(a wire.Allocation, slot uint64) {
 		}},
 	}))
 	require.NoError(h, err)
-	for _, no := range got.(fsm.SignatureDecisions) {
-		require.Nil(h, no)
+	for _, refusal := range got.(fsm.SignatureDecisions) {
+		require.Nil(h, refusal)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestUIDOfAnotherVisiblePodIsRefused(t *testing.T) {
 	second := remoteRequest("web-0", "host-1", 1)
 	second.Namespace = "team"
 	require.Contains(t, requireProblem(t, h.post(second, ""), http.StatusConflict, problem.Exists, "").Detail, "default/web-0")
-	require.Equal(t, http.StatusAccepted, h.post(second, "", h.limited(access.RoleOperator, []string{"team"}, nil)).Code)
+	require.Equal(t, http.StatusAccepted, h.post(second, "", h.limitedToken(access.RoleOperator, []string{"team"}, nil)).Code)
 }
 
 func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
@@ -185,13 +185,13 @@ func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
 	requireProblem(t, create(`"namespaces":["default"],"pod":"web-0"`), http.StatusBadRequest, problem.InvalidField, "maxKeys")
 	require.Equal(t, http.StatusOK, create(`"namespaces":["default"],"pod":"web-0","maxKeys":2`).Code)
 
-	own := bearing(token)
+	own := withBearer(token)
 	require.Equal(t, http.StatusAccepted, h.post(remoteRequest("web-0", "uid-0", 2), "", own).Code)
 	require.Equal(t, http.StatusBadRequest, h.post(remoteRequest("web-0", "uid-0", 3), "", own).Code)
 	for what, w := range map[string]*responseRecorder{
 		"another pod": h.post(remoteRequest("web-1", "uid-1", 1), "", own),
 		"keystores":   h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-2", Keys: 1}, "", own),
-		"release":     h.do("", http.MethodDelete, "/v1/allocations/default/web-1?fence="+number(other.Fence), "", own),
+		"release":     h.do("", http.MethodDelete, "/v1/allocations/default/web-1?fence="+formatInt(other.Fence), "", own),
 		"confirm":     h.do("", http.MethodDelete, "/v1/allocations/default/web-0?fence=1&podUid=uid-0&confirmStopped=true", "", own),
 		"exit":        h.do("", http.MethodPost, "/v1/keys/"+other.Keys[0]+"/exit", "{}", own),
 		"tokens":      h.do("", http.MethodGet, "/v1/tokens", "", own),
@@ -203,7 +203,7 @@ func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
 func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
-		a := h.held("web-0", "uid-0", 2)
+		a := h.assignKeys("web-0", "uid-0", 2)
 		require.Equal(h, http.StatusNoContent, h.release("default", "web-0", a.Fence, "&podUid=uid-0&confirmStopped=true").Code)
 		reason := read[wire.PendingAllocation](h.T, h.allocate("web-1", "uid-1", 2, "")).Reason
 		require.Equal(h, "quarantine", reason.Code)
@@ -217,7 +217,7 @@ func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
 func TestPublicPageShowsNoRequests(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
-	h.held("web-0", "uid-0", 1)
+	h.assignKeys("web-0", "uid-0", 1)
 	require.Equal(t, http.StatusAccepted, h.allocate("web-1", "uid-1", 1, "").Code)
 	h.node.generate()
 	h.node.deposit("chain-unreachable", "execution client http://geth.internal:8545 does not answer")
@@ -242,10 +242,10 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
-		h.pass(time.Minute)
-		require.Contains(h, h.needs("signing-failed")[0].Text, "type: missing")
+		h.advance(time.Minute)
+		require.Contains(h, h.requireAttention("signing-failed")[0].Text, "type: missing")
 		require.Len(h, h.overview().SigningRefusals, 2)
-		require.Equal(h, own.Refusals[:1], h.overview(h.limited(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
+		require.Equal(h, own.Refusals[:1], h.overview(h.limitedToken(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
 	})
 }
 
@@ -259,10 +259,10 @@ func TestRefusalItemEndsWithItsCause(t *testing.T) {
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
 		h.collectReports()
-		h.pass(30 * time.Second)
-		h.needs("signing-failed")
-		h.pass(2 * time.Minute)
-		h.needs("")
+		h.advance(30 * time.Second)
+		h.requireAttention("signing-failed")
+		h.advance(2 * time.Minute)
+		h.requireAttention("")
 		require.Len(h, h.overview().SigningRefusals, 1, "the refusals are still listed")
 	})
 }

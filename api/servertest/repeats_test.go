@@ -18,8 +18,8 @@ func TestDisclosuresOfSameKeysAreLimited(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
-		h.held("web", "u", 2) // the first disclosure
-		h.held("db", "u", 1)
+		h.assignKeys("web", "u", 2) // the first disclosure
+		h.assignKeys("db", "u", 1)
 		proposals := h.node.proposals()
 		again := func() int {
 			w := h.allocate("web", "u", 2, "")

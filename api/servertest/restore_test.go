@@ -46,9 +46,9 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	none := read[wire.Restore](t, h.get("/v1/restore"))
 	require.Equal(t, wire.Restore{Missing: []wire.RestoreMissing{}}, none)
 	require.Zero(t, read[wire.Cluster](t, h.get("/v1/cluster")).Restore)
-	token, made := newToken(t, nil)
-	id := read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", made)).ID
-	ask := func() *responseRecorder { return h.do("", http.MethodGet, "/v1/cluster", "", bearing(token)) }
+	token, created := newToken(t, nil)
+	id := read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", created)).ID
+	ask := func() *responseRecorder { return h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)) }
 	require.Equal(t, http.StatusOK, ask().Code)
 
 	h.node.restored()

@@ -28,9 +28,9 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	}
 	former := put("acme", 0x11, "a", "b")
 	put("same", 0x33, "a")
-	_, made := newToken(t, nil)
-	token := read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", made)).ID
-	_, file := h.snapshot(v, "/v1/snapshot")
+	_, created := newToken(t, nil)
+	token := read[wire.Token](t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", created)).ID
+	_, file := h.verifiedBackup(v, "/v1/snapshot")
 	present := put("acme", 0x22, "a")
 	h.admin(http.MethodDelete, "/v1/tokens/"+token, "", http.StatusNoContent)
 
@@ -69,9 +69,9 @@ func TestRestorePreviewNamesSubmittedExits(t *testing.T) {
 	t.Parallel()
 	h, v, _ := restorable(t)
 	h.node.RaiseFeatureLevel()
-	_, withoutKey := h.snapshot(v, "/v1/snapshot")
-	h.held("web", "u1", 1)
-	_, withKey := h.snapshot(v, "/v1/snapshot")
+	_, withoutKey := h.verifiedBackup(v, "/v1/snapshot")
+	h.assignKeys("web", "u1", 1)
+	_, withKey := h.verifiedBackup(v, "/v1/snapshot")
 	key := slices.Collect(h.node.View().Allocations())[0].GetKeys()[0]
 	h.propose(fsmpb.NewCommand(&fsmpb.AllowExits{
 		Exits: []*fsmpb.AllowExits_Exit{{Pubkey: key, Submit: true}},
@@ -91,7 +91,7 @@ func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: "acme", Settings: &fsmpb.PoolSettings{
 			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: common.Address{recipient}.Bytes(),
 		}}))
-		_, file := h.snapshot(v, "/v1/snapshot")
+		_, file := h.verifiedBackup(v, "/v1/snapshot")
 		files = append(files, file)
 	}
 	for _, file := range files[:2] {

@@ -45,7 +45,7 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	require.Contains(t, reason, fsm.HeldStop)
 	require.NotContains(t, reason, "acme", "the pods of other pools read it")
 
-	asOperator := bearing(h.tokens[access.RoleOperator])
+	asOperator := withBearer(h.tokens[access.RoleOperator])
 	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", asOperator))
 	require.Contains(t, h.pageText(button, asOperator), "pool acme, 3 deposits of 32 ETH (96 ETH in all), withdrawals to "+owner.Hex())
 	submit := h.openDialog(button)

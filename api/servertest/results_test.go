@@ -33,24 +33,24 @@ func TestWritesThatDoNotCommitAreOneItem(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(answers[r.Host])
 		})
 		exchange()
-		h.needs("")
+		h.requireAttention("")
 		require.Equal(h, wire.MemberStateLagging, read[wire.Overview](h.T, h.get("/v1/overview")).Cluster.Members[1].State)
-		h.pass(time.Minute)
-		require.Equal(h, "node-b lags behind", h.needs("member-lagging")[0].Title)
+		h.advance(time.Minute)
+		require.Equal(h, "node-b lags behind", h.requireAttention("member-lagging")[0].Title)
 
 		own[node.CommitsCheck] = "the leader has committed no entry for 6s"
 		exchange()
-		require.Contains(h, h.needs("writes-stalled")[0].Text, own[node.CommitsCheck])
+		require.Contains(h, h.requireAttention("writes-stalled")[0].Text, own[node.CommitsCheck])
 
 		// A leader of version 0.6.0 reports nothing, and a follower that has all its commits does.
 		clear(own)
 		answers["c:7500"] = overview.Report{ID: "node-c", Applied: newest, Failing: overdue}
 		exchange()
-		h.needs("writes-stalled")
+		h.requireAttention("writes-stalled")
 
 		_, err := h.node.Propose(h.Context(), fsmpb.NewCommand(&fsmpb.Tick{}))
 		require.NoError(h, err)
-		h.needs("")
+		h.requireAttention("")
 	})
 }
 
@@ -62,11 +62,11 @@ func TestMemberOfAnotherNetworkIsNamed(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-" + r.Host[:1]})
 		})
 		exchange()
-		require.Equal(h, "node-a has the flags of another network", h.needs("member-network")[0].Title)
+		require.Equal(h, "node-a has the flags of another network", h.requireAttention("member-network")[0].Title)
 	})
 }
 
-func TestLeaderOfAnotherNetworkHandsOutNothingUntilAnAdminCorrectsIt(t *testing.T) {
+func TestLeaderOfAnotherNetworkAllocatesNothingUntilAnAdminCorrectsIt(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.HTTP.WrongNetwork = func() error { return node.ErrWrongNetwork } })
 	h.node.RaiseFeatureLevel()

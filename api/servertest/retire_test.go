@@ -18,7 +18,7 @@ import (
 func TestRetireFreeKey(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 2)
+	a := h.assignKeys("web-0", "uid-1", 2)
 	h.release("default", "web-0", a.Fence, "")
 	path := "/v1/keys/" + a.Keys[0] + "/retire"
 	for range 2 { // repeating is safe
@@ -32,7 +32,7 @@ func TestRetireFreeKey(t *testing.T) {
 	w := h.do(access.RoleAdmin, http.MethodPost, path, `{"reason":"another","force":true}`)
 	require.Equal(t, "lost its backup", read[wire.Key](t, w).RetiredDetail, "the first reason stays")
 	require.Equal(t, a.Keys[0], read[wire.KeyPage](t, h.get("/v1/keys?state=retired")).Keys[0].Pubkey)
-	b := h.held("web-1", "uid-2", 2)
+	b := h.assignKeys("web-1", "uid-2", 2)
 	require.Equal(t, a.Keys[1], b.Keys[0])
 	require.NotEqual(t, a.Keys[0], b.Keys[1], "assigned again")
 
@@ -51,7 +51,7 @@ func TestRetireFreeKey(t *testing.T) {
 func TestRetireKeyInUse(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 2)
+	a := h.assignKeys("web-0", "uid-1", 2)
 	path := "/v1/keys/" + a.Keys[0] + "/retire"
 	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen"}`), http.StatusConflict, problem.KeyInUse, "")
 	require.Contains(t, p.Detail, "held by pod default/web-0")
@@ -69,7 +69,7 @@ func TestRetireKeyInUse(t *testing.T) {
 func TestRetireImportedKeyNeedsForce(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	secret := foreign(t, 1)[0]
+	secret := foreignKeys(t, 1)[0]
 	h.imports(secret)
 	pubkey := secret.PublicKey().String()
 	path := "/v1/keys/" + pubkey + "/retire"
@@ -91,7 +91,7 @@ func TestRetireImportedKeyNeedsForce(t *testing.T) {
 func TestInvalidRetirementsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	path := "/v1/keys/" + a.Keys[0] + "/retire"
 	for body, field := range map[string]string{
 		`{}`:             "reason",
@@ -112,7 +112,7 @@ func TestInvalidRetirementsAreRejected(t *testing.T) {
 func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	a := h.held("web-0", "uid-1", 1)
+	a := h.assignKeys("web-0", "uid-1", 1)
 	require.NotContains(t, h.get("/v1/keys").Body.String(), "validator", "no beacon node was asked")
 	pubkey, err := validator.ParsePublicKey(a.Keys[0])
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 func TestKeyIsNotCalledWithdrawnWhileItsValidatorHoldsTheStake(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	key := h.held("web-0", "uid-1", 1).Keys[0]
+	key := h.assignKeys("web-0", "uid-1", 1).Keys[0]
 	pubkey := unhex(t, key)
 	h.observeStatus(pubkey, "withdrawal_possible")
 	byOlderLeader := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: "withdrawn"}

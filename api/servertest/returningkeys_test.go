@@ -32,7 +32,7 @@ func (h *harness) retireByForce(secret *validator.SecretKey) *responseRecorder {
 func withKeystoreInPod(t *testing.T) (*harness, *validator.SecretKey) {
 	t.Helper()
 	h := withPools(t)
-	secret := foreign(t, 1)[0]
+	secret := foreignKeys(t, 1)[0]
 	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
 	require.Equal(t, http.StatusOK, h.importInto("a", secret).Code)
 	key := h.key(secret)

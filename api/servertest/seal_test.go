@@ -29,8 +29,8 @@ func kekOf(t *testing.T, h *harness, digit string) (kek seal.KEK, id string) {
 	return kek, identity.ID
 }
 
-// keyed is a harness whose keyring has the key "a", on a node with the keys "a" and "b".
-func keyed(t *testing.T) (h *harness, ids map[string]string) {
+// newKeyringHarness is a harness whose keyring has the key "a", on a node with the keys "a" and "b".
+func newKeyringHarness(t *testing.T) (h *harness, ids map[string]string) {
 	t.Helper()
 	h = newHarness(t)
 	a, idA := kekOf(t, h, "a")
@@ -54,7 +54,7 @@ func (h *harness) propose(cmd *fsmpb.Command) {
 	require.NoError(h, err)
 }
 
-func (h *harness) seal() wire.Seal {
+func (h *harness) keyringStatus() wire.Seal {
 	h.Helper()
 	w := h.get("/v1/seal")
 	require.Equal(h, http.StatusOK, w.Code, w.Body)
@@ -64,12 +64,12 @@ func (h *harness) seal() wire.Seal {
 func TestSealStatus(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	require.Zero(t, h.seal().Revision, "there is no keyring yet")
-	h, ids := keyed(t)
+	require.Zero(t, h.keyringStatus().Revision, "there is no keyring yet")
+	h, ids := newKeyringHarness(t)
 	h.propose(fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
 		NodeId: "n2-b", RaftAddress: "r", Keys: []*fsmpb.KeyEncryptionKey{{Id: ids["a"]}, {Id: "tpm:0011", Public: []byte("p")}},
 	}}))
-	s := h.seal()
+	s := h.keyringStatus()
 	require.EqualValues(t, 1, s.CurrentTerm)
 	require.False(t, s.Sealed)
 	require.Equal(t, []wire.SealKey{
@@ -77,14 +77,14 @@ func TestSealStatus(t *testing.T) {
 		{ID: "tpm:0011", Kind: "tpm", Nodes: []string{"n2-b"}},
 	}, s.Keys)
 	h.sealer.seal("the file is gone")
-	s = h.seal()
+	s = h.keyringStatus()
 	require.True(t, s.Sealed)
 	require.Equal(t, "the file is gone", s.Reason)
 }
 
 func TestSealChanges(t *testing.T) {
 	t.Parallel()
-	h, ids := keyed(t)
+	h, ids := newKeyringHarness(t)
 	admin := func(method, target, body string) (status int, kind string) {
 		w := h.do(access.RoleAdmin, method, target, body)
 		if w.Code < http.StatusBadRequest {
@@ -111,9 +111,9 @@ func TestSealChanges(t *testing.T) {
 		require.Equal(t, step.status, status, step.target)
 		require.Equal(t, step.kind.Name, kind, step.target)
 	}
-	require.Len(t, h.seal().Keys, 1)
-	require.EqualValues(t, 3, h.seal().CurrentTerm)
-	require.EqualValues(t, 4, h.seal().Revision)
+	require.Len(t, h.keyringStatus().Keys, 1)
+	require.EqualValues(t, 3, h.keyringStatus().CurrentTerm)
+	require.EqualValues(t, 4, h.keyringStatus().Revision)
 
 	h.propose(fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
 		NodeId: "n2-b", RaftAddress: "r", Keys: []*fsmpb.KeyEncryptionKey{{Id: ids["b"]}},
@@ -139,7 +139,7 @@ func TestSealChanges(t *testing.T) {
 // A node without usable keys reports this and changes nothing.
 func TestSealChangesOnASealedNode(t *testing.T) {
 	t.Parallel()
-	h, ids := keyed(t)
+	h, ids := newKeyringHarness(t)
 	other, otherID := kekOf(t, h, "c")
 	h.change(func(c *api.Config) { c.Operation.Seal = seal.NewSealer(nil, other) })
 	for _, target := range []string{"POST /v1/seal/rotate", "DELETE /v1/seal/keys/" + ids["a"]} {
@@ -158,7 +158,7 @@ func TestSealChangesOnASealedNode(t *testing.T) {
 
 func TestVerifySeal(t *testing.T) {
 	t.Parallel()
-	h, ids := keyed(t)
+	h, ids := newKeyringHarness(t)
 	found := read[wire.SealVerification](t, h.do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""))
 	require.Equal(t, wire.SealVerified{ID: ids["a"], Ok: true}, found.Keys[0])
 	require.False(t, found.Keys[1].Ok, "it was not added yet")
@@ -169,7 +169,7 @@ func TestVerifySeal(t *testing.T) {
 // The number of secrets by data key, after imports and re-encryption.
 func TestSecretsByDataKeyVersion(t *testing.T) {
 	t.Parallel()
-	h, _ := keyed(t)
+	h, _ := newKeyringHarness(t)
 	under := func(term byte) []byte { return []byte{0, 0, 0, term, 'x'} }
 	h.propose(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: under(1), Fingerprint: "f"}))
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/seal/rotate", "").Code)
@@ -177,5 +177,5 @@ func TestSecretsByDataKeyVersion(t *testing.T) {
 		{Pubkey: make([]byte, 48), Sealed: under(2)},
 	}}))
 	require.Equal(t, []wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}},
-		h.seal().Terms)
+		h.keyringStatus().Terms)
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// serving starts the server on loopback; end stops it and returns the result of Serve.
-func serving(t *testing.T, h *harness, config *tls.Config) (address string, end func() error) {
+// startServer starts the server on loopback; end stops it and returns the result of Serve.
+func startServer(t *testing.T, h *harness, config *tls.Config) (address string, end func() error) {
 	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -59,7 +59,7 @@ func status(t *testing.T, client *http.Client, url, token string) int {
 func TestServeDrains(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	address, end := serving(t, h, nil)
+	address, end := startServer(t, h, nil)
 	client := &http.Client{Transport: &http.Transport{}}
 	t.Cleanup(client.CloseIdleConnections)
 	r := newRequest(t, http.MethodPost, "http://"+address+"/v1/allocations?wait=60s", h.tokens[access.RoleAdmin], body(nil))
@@ -71,7 +71,7 @@ func TestServeDrains(t *testing.T) {
 			_ = w.Body.Close()
 		}
 	}()
-	require.Eventually(t, func() bool { return h.waiting() == 1 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return h.heldRequestCount() == 1 }, 10*time.Second, time.Millisecond)
 	require.NoError(t, end())
 	require.Equal(t, http.StatusAccepted, <-code, "the held request got its answer")
 	_, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
@@ -83,7 +83,7 @@ func TestServeTLS(t *testing.T) {
 	h := seeded(t)
 	model := httptest.NewTLSServer(nil) // lends its certificate
 	model.Close()
-	address, end := serving(t, h, &tls.Config{Certificates: model.TLS.Certificates, MinVersion: tls.VersionTLS13})
+	address, end := startServer(t, h, &tls.Config{Certificates: model.TLS.Certificates, MinVersion: tls.VersionTLS13})
 	transport := model.Client().Transport.(*http.Transport).Clone()
 	client := &http.Client{Transport: transport}
 	require.Equal(t, http.StatusOK, status(t, client, "https://"+address+"/v1/cluster", h.tokens[access.RoleViewer]))
@@ -136,7 +136,7 @@ func (brokenListener) Addr() net.Addr            { return &net.TCPAddr{IP: net.I
 func TestLargeHeadersAreRejected(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	address, end := serving(t, h, nil)
+	address, end := startServer(t, h, nil)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge,
 		status(t, client, "http://"+address+"/livez", strings.Repeat("x", 64<<10)))

@@ -48,7 +48,7 @@ func sessionChanges() []string {
 func TestEveryRouteInSession(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	session := h.signIn(bearing(h.tokens[access.RoleAdmin]))
+	session := h.signIn(withBearer(h.tokens[access.RoleAdmin]))
 	secretReads := []string{"/v1/snapshot", "/v1/pools/{pool}/deposit-data"}
 	for _, r := range routes() {
 		name := r.Method + " " + r.Path
@@ -56,9 +56,9 @@ func TestEveryRouteInSession(t *testing.T) {
 		if r.Method == http.MethodGet {
 			allowed = !slices.Contains(secretReads, r.Path)
 		}
-		before := h.refused("session")
+		before := h.deniedCount("session")
 		h.callRoute(r, "default", session)
-		require.Equal(t, !allowed, h.refused("session") > before, "whether %s denies a session", name)
+		require.Equal(t, !allowed, h.deniedCount("session") > before, "whether %s denies a session", name)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestRouteMustDeclareSessions(t *testing.T) {
 	require.NoError(t, err)
 	unchecked, err := httpserver.New(h.cfg.HTTP, gate, undeclared)
 	require.NoError(t, err)
-	token := bearing(h.tokens[access.RoleAdmin])
+	token := withBearer(h.tokens[access.RoleAdmin])
 	for status, as := range map[int]requestOption{http.StatusOK: token, http.StatusForbidden: h.signIn(token)} {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
 			r := httptest.NewRequest(method, "/new", nil)

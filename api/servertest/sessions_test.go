@@ -58,9 +58,9 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		token := h.state("ada", access.RoleAdmin, time.Time{}, "team")
-		revoked := h.signIn(bearing(token))
-		lasting := h.signIn(bearing(h.tokens[access.RoleAdmin]))
-		short := h.signIn(bearing(h.state("short", access.RoleViewer, time.Now().Add(time.Hour))))
+		revoked := h.signIn(withBearer(token))
+		lasting := h.signIn(withBearer(h.tokens[access.RoleAdmin]))
+		short := h.signIn(withBearer(h.state("short", access.RoleViewer, time.Now().Add(time.Hour))))
 		h.change() // another node
 		require.Equal(h, wire.Session{
 			Name: "ada", Role: "admin", Method: "token", Namespaces: []string{"team"}, Expires: time.Now().Add(4 * time.Hour).UTC(),
@@ -72,9 +72,9 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 		}
 		h.revoke(token)
 		require.Equal(h, []int{401, 200, 200}, statuses())
-		h.pass(time.Hour)
+		h.advance(time.Hour)
 		require.Equal(h, []int{401, 401, 200}, statuses())
-		h.pass(3 * time.Hour)
+		h.advance(3 * time.Hour)
 		require.Equal(h, []int{401, 401, 401}, statuses())
 	}, sharedKey)
 }
@@ -82,15 +82,15 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 func TestSessionCookie(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Access.SessionKey = func() ([]byte, error) { return nil, node.ErrSealed } })
-	w := h.do("", http.MethodPost, "/v1/session", "", certified(access.RoleViewer))
+	w := h.do("", http.MethodPost, "/v1/session", "", withRoleCertificate(access.RoleViewer))
 	require.Regexp(t, `^__Host-keysteward-session=[\w-]+; Path=/; Max-Age=3\d{3}; HttpOnly; Secure; SameSite=Strict$`,
 		w.Header().Get("Set-Cookie"))
-	require.NotZero(t, read[wire.Session](t, h.get("/v1/session", cookiesOf(w), certified(access.RoleViewer))).Expires)
+	require.NotZero(t, read[wire.Session](t, h.get("/v1/session", cookiesOf(w), withRoleCertificate(access.RoleViewer))).Expires)
 	require.Equal(t, 401, h.get("/v1/session", cookiesOf(w), func(r *http.Request) { r.TLS = &tls.ConnectionState{} }).Code,
 		"without its certificate")
 	require.Contains(t, h.do("", http.MethodDelete, "/v1/session", "").Header().Get("Set-Cookie"), "keysteward-session=; Path=/; Max-Age=0")
 
-	session := h.signIn(bearing(h.tokens[access.RoleViewer]))
+	session := h.signIn(withBearer(h.tokens[access.RoleViewer]))
 	require.Equal(t, 200, h.get("/v1/session", session).Code, "on a sealed node")
 	for _, length := range []int{19, 23, 51, 99} {
 		require.Equal(t, 401, h.get("/v1/session", session, func(r *http.Request) {
@@ -104,11 +104,11 @@ func TestSessionCookie(t *testing.T) {
 func TestChangesFromOtherOriginsAreRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	token := bearing(h.tokens[access.RoleOperator])
+	token := withBearer(h.tokens[access.RoleOperator])
 	remove := func(options ...requestOption) int {
 		return h.do("", http.MethodDelete, "/v2/projects/none", "", options...).Code
 	}
-	for _, as := range []requestOption{h.signIn(token), certified(access.RoleOperator)} {
+	for _, as := range []requestOption{h.signIn(token), withRoleCertificate(access.RoleOperator)} {
 		for _, from := range []requestOption{
 			header("Sec-Fetch-Site", "cross-site"), header("Sec-Fetch-Site", "same-site"), header("Origin", "http://example.com:81"),
 		} {
@@ -128,12 +128,12 @@ func TestFollowerForwardsSessions(t *testing.T) {
 		c.HTTP.Members = inProcess(func(w http.ResponseWriter, r *http.Request) { port(w, r) })
 		c.Access = leader.cfg.Access
 	})
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	create := func(name string, as ...requestOption) *httptest.ResponseRecorder {
 		return h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"`+name+`"}}`, as...)
 	}
-	token := bearing(leader.tokens[access.RoleOperator])
-	certificate := certified(access.RoleAdmin)
+	token := withBearer(leader.tokens[access.RoleOperator])
+	certificate := withRoleCertificate(access.RoleAdmin)
 	session := h.signIn(token)
 	require.Equal(t, 307, create("a", token).Code)
 	require.Equal(t, 201, create("a", session).Code)
@@ -141,9 +141,9 @@ func TestFollowerForwardsSessions(t *testing.T) {
 	require.Equal(t, 201, create("b", h.signIn(certificate), certificate).Code)
 	require.Equal(t, "jane ff", leader.lastCaller().GetName()+" "+leader.lastCaller().GetCredential())
 	require.Equal(t, 200, h.get("/v2/projects/b", session).Code)
-	require.Equal(t, 401, create("c", h.signIn(bearing(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{})))).Code)
+	require.Equal(t, 401, create("c", h.signIn(withBearer(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{})))).Code)
 
-	leader.node.follow("node-c", "https://c.example:7400")
+	leader.node.becomeFollower("node-c", "https://c.example:7400")
 	requireProblem(t, create("c", session), 503, problem.NoLeader, "")
 	for _, port = range []http.HandlerFunc{http.NotFound, newHarness(t).server.ServeForwarded} { // an older version, another key
 		require.Contains(t, requireProblem(t, create("c", session), 503, problem.NoLeader, "").Detail, "rejected the forwarded request")

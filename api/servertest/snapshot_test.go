@@ -35,8 +35,8 @@ func (h *harness) unsealed(kek seal.KEK) *seal.Sealer {
 	return v
 }
 
-// sealing is a harness whose cluster has a keyring, then a seed.
-func sealing(t *testing.T) (*harness, *seal.Sealer) {
+// newEncryptingHarness is a harness whose cluster has a keyring, then a seed.
+func newEncryptingHarness(t *testing.T) (*harness, *seal.Sealer) {
 	t.Helper()
 	h := newHarness(t)
 	kek, _ := kekOf(t, h, "a")
@@ -45,8 +45,8 @@ func sealing(t *testing.T) (*harness, *seal.Sealer) {
 	return h, v
 }
 
-// snapshot gets a backup and verifies it with the key.
-func (h *harness) snapshot(v *seal.Sealer, target string) (backup.Manifest, []byte) {
+// verifiedBackup gets a backup and verifies it with the key.
+func (h *harness) verifiedBackup(v *seal.Sealer, target string) (backup.Manifest, []byte) {
 	h.Helper()
 	w := h.do(access.RoleAdmin, http.MethodGet, target, "")
 	require.Equal(h, http.StatusOK, w.Code, w.Body)
@@ -79,12 +79,12 @@ func (h *harness) requireOnRecord(action, object string) {
 
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
-	h, v := sealing(t)
-	h.held("web", "u1", 3)
+	h, v := newEncryptingHarness(t)
+	h.assignKeys("web", "u1", 3)
 	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 	before := h.node.View()
 	barriers := h.node.barriers
-	m, file := h.snapshot(v, "/v1/snapshot")
+	m, file := h.verifiedBackup(v, "/v1/snapshot")
 	require.Equal(t, barriers+1, h.node.barriers, "acknowledged changes are included")
 	require.Equal(t, "cluster-1", m.ClusterID)
 	require.Equal(t, before.Meta().GetAppliedIndex(), m.Index)
@@ -120,13 +120,13 @@ func TestSnapshot(t *testing.T) {
 
 func TestSnapshotOfAFollower(t *testing.T) {
 	t.Parallel()
-	h, v := sealing(t)
-	h.node.follow("node-b", "https://b.example:7400")
+	h, v := newEncryptingHarness(t)
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	w := h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", "")
 	requireProblem(t, w, http.StatusTemporaryRedirect, problem.NotLeader, "")
 	require.Equal(t, "https://b.example:7400/v1/snapshot", w.Header().Get("Location"))
 	barriers := h.node.barriers
-	m, _ := h.snapshot(v, "/v1/snapshot?consistency=stale")
+	m, _ := h.verifiedBackup(v, "/v1/snapshot?consistency=stale")
 	require.Equal(t, barriers, h.node.barriers)
 	require.Equal(t, h.node.View().Meta().GetAppliedIndex(), m.Index)
 }
@@ -166,8 +166,8 @@ func (b *brokenWriter) Write(p []byte) (int, error) {
 // An aborted backup is incomplete and frees its slot.
 func TestIncompleteSnapshot(t *testing.T) {
 	t.Parallel()
-	h, v := sealing(t)
-	h.held("web", "u1", 100)
+	h, v := newEncryptingHarness(t)
+	h.assignKeys("web", "u1", 100)
 	for range backupsAtATime + 1 {
 		w := &brokenWriter{httptest.NewRecorder(), 40_000}
 		h.server.Handler().ServeHTTP(w, h.snapshotRequest(http.MethodGet))
@@ -181,7 +181,7 @@ func TestIncompleteSnapshot(t *testing.T) {
 		require.Equal(t, http.StatusOK, w.Code)
 		require.Empty(t, w.Body.Bytes())
 	}
-	h.snapshot(v, "/v1/snapshot")
+	h.verifiedBackup(v, "/v1/snapshot")
 }
 
 // stuckWriter waits until the test continues.
@@ -201,8 +201,8 @@ func (s *stuckWriter) Write(p []byte) (int, error) {
 
 func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	t.Parallel()
-	h, v := sealing(t)
-	h.held("web", "u1", 100) // larger than the buffer
+	h, v := newEncryptingHarness(t)
+	h.assignKeys("web", "u1", 100) // larger than the buffer
 	here := make(chan struct{})
 	on := make(chan struct{})
 	done := make(chan struct{})
@@ -218,7 +218,7 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	for range backupsAtATime {
 		<-done
 	}
-	h.snapshot(v, "/v1/snapshot")
+	h.verifiedBackup(v, "/v1/snapshot")
 }
 
 func TestBackupStatus(t *testing.T) {
@@ -238,6 +238,6 @@ func TestBackupStatus(t *testing.T) {
 		Scheduled: true, Node: "node-a", To: "s3://b/p", EverySeconds: 3600, Keep: 7, Next: at.Add(time.Hour),
 		Last: wire.ScheduledBackup{Name: "x", MadeAt: at, Bytes: 9}, Failures: 2, Reason: wire.Reason{Code: "denied", Detail: "no"},
 	}, read[wire.Backups](t, h.get("/v1/backups")))
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	requireProblem(t, h.get("/v1/backups"), http.StatusTemporaryRedirect, problem.NotLeader, "")
 }

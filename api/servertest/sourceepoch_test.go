@@ -19,7 +19,7 @@ func TestWatermarkHasTheJustifiedEpoch(t *testing.T) {
 			c.Validators.Chain = &validators.Chain{GenesisTime: time.Unix(0, 0), SecondsPerSlot: 12, SlotsPerEpoch: 32}
 			c.Validators.JustifiedEpoch = func(context.Context, uint64) (uint64, error) { return 7, failure }
 		})
-		h.held("web-0", "uid-1", 1)
+		h.assignKeys("web-0", "uid-1", 1)
 		a := read[wire.Allocation](t,
 			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
 		require.Equal(t, want, a.SlashingProtection.SourceEpoch)

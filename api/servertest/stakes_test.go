@@ -54,7 +54,7 @@ func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 	h.refusesStake(topUp, "another party's deposit came first")
 
 	b.validator.WithdrawalCredentials = validator.CompoundingCredentials(planner.Account)
-	leaked := h.held("web-1", "uid-2", 1).Keys[0]
+	leaked := h.assignKeys("web-1", "uid-2", 1).Keys[0]
 	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+leaked+"/retire",
 		`{"reason":"leaked","force":true}`).Code)
 	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindConsolidation, Target: leaked},
@@ -101,7 +101,7 @@ func TestIgnoredRequestFailsAndNeedsAttention(t *testing.T) {
 }
 
 func ignoreRequest(h *harness) {
-	key := unhex(h.T, h.held("web", "u1", 1).Keys[0])
+	key := unhex(h.T, h.assignKeys("web", "u1", 1).Keys[0])
 	d := h.node.View().Deposit(key)
 	change := &fsmpb.PlanStakeChange{
 		Id: "x", Operation: &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: d.GetPubkey()},
@@ -130,7 +130,7 @@ func ignoreRequest(h *harness) {
 		s := read[wire.StakeChange](h.T, h.get("/v1/stake-changes/x"))
 		require.Equal(h, step.want, fmt.Sprint(s.State, " ", s.BeaconChain))
 	}
-	h.needs("stake-change-ignored")
+	h.requireAttention("stake-change-ignored")
 }
 
 func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
@@ -168,7 +168,7 @@ func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
 	require.Contains(t, h.get("/v1/stake-changes/a").Body.String(), `"kind":"exit"`)
 }
 
-func TestStakeOnItsWayCountsTowardTheLimit(t *testing.T) {
+func TestPendingStakeCountsTowardTheLimit(t *testing.T) {
 	t.Parallel()
 	b := &fakeBeacon{validator: activeValidator()}
 	h, own, _ := withExits(t, b)

@@ -22,7 +22,7 @@ func (h *harness) liftSuspension(body string) wire.Suspension {
 	return read[wire.Suspension](h.T, h.do(access.RoleAdmin, http.MethodPost, "/v1/suspensions/lift", body))
 }
 
-func TestSuspensionEndsSessionsUnderAFormerAddressForGood(t *testing.T) {
+func TestSuspensionPermanentlyEndsSessionsUnderAFormerAddress(t *testing.T) {
 	t.Parallel()
 	h, _ := cloudWithTeam(t)
 	nina := member("nina", "team-web")
@@ -30,7 +30,7 @@ func TestSuspensionEndsSessionsUnderAFormerAddressForGood(t *testing.T) {
 	nina.Email = "Nina.O'Neill@example.org"
 	desk := h.browserOf(nina)
 	omar := h.browserOf(member("omar", "team-web"))
-	sessions := []requestOption{laptop, bearing(h.commandLineOf(laptop)), desk, bearing(h.commandLineOf(desk))}
+	sessions := []requestOption{laptop, withBearer(h.commandLineOf(laptop)), desk, withBearer(h.commandLineOf(desk))}
 	requireAll := func(status int) {
 		for _, session := range sessions {
 			require.Equal(t, status, h.kubeconfig(ofR1, session).Code)
@@ -52,7 +52,7 @@ func TestSuspensionEndsSessionsUnderAFormerAddressForGood(t *testing.T) {
 	require.True(t, h.liftSuspension(shown).SessionsEnded)
 	requireAll(http.StatusUnauthorized)
 	require.Equal(t, http.StatusUnauthorized, h.redeem(code, codeVerifier).Code)
-	sessions = []requestOption{h.browserOf(nina), bearing(h.commandLineOf(h.browserOf(nina)))}
+	sessions = []requestOption{h.browserOf(nina), withBearer(h.commandLineOf(h.browserOf(nina)))}
 	requireAll(http.StatusOK)
 	h.suspend(`{"subject":"id-nina"}`)
 	h.liftSuspension(`{"subject":"id-nina"}`)

@@ -89,12 +89,12 @@ func TestMemberGetsHerOwnTokenAndOneRecordForEachSession(t *testing.T) {
 	browser := h.browserOf(member("nina", "other", "team-web"))
 	require.Equal(t, "team-web", read[wire.OwnClouds](t, h.get("/v1/session/clouds", browser)).Clouds[0].Group)
 	before := h.disclosures()
-	for _, nina := range []requestOption{browser, browser, bearing(h.commandLineOf(browser))} {
+	for _, nina := range []requestOption{browser, browser, withBearer(h.commandLineOf(browser))} {
 		require.Contains(t, h.kubeconfig(ofR1, nina).Body.String(), "token-of-id-nina")
 		require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=bob", nina).Code)
 	}
 	follower := newHarness(t, withPeople(t), func(c *api.Config) { c.HTTP.Members = inProcess(h.server.ServeForwarded) })
-	follower.node.follow("node-b", "https://b.example:7400")
+	follower.node.becomeFollower("node-b", "https://b.example:7400")
 	require.Equal(t, http.StatusOK, follower.kubeconfig(ofR1, browser).Code)
 	require.Equal(t, before+1, h.disclosures())
 	h.kubeconfig(ofR1, h.browserOf(member("nina", "team-web")))
@@ -136,7 +136,7 @@ func TestCloudsCannotOverflowASession(t *testing.T) {
 	require.Regexp(t, "(?s)of your groups did not fit.*--prefer-cloud", h.pageText("/my-clouds", crowded))
 
 	nina.WantedCloud = "p/c"
-	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, bearing(h.commandLineOf(h.browserOf(nina)))).Code)
+	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, withBearer(h.commandLineOf(h.browserOf(nina)))).Code)
 }
 
 func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
@@ -145,7 +145,7 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	unverified := access.User{Subject: "id-2", UnverifiedEmail: "Kim@example.org", Groups: []string{"user", "team-web"}}
 	admin := h.browserOf(person("kim", "admin"))
 	bob := h.browserOf(person("bob", "user"))
-	sessions := []requestOption{admin, bearing(h.commandLineOf(admin)), h.browserOf(unverified), bob}
+	sessions := []requestOption{admin, withBearer(h.commandLineOf(admin)), h.browserOf(unverified), bob}
 	code := h.codeOf(admin)
 	version := h.kubeconfigVersion(bob)
 

@@ -38,14 +38,14 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	token, body := newToken(t, func(b *wire.NewToken) { b.Expires = time.Now().Add(time.Hour) })
-	ask := func() int { return h.do("", http.MethodGet, "/v1/cluster", "", bearing(token)).Code }
+	ask := func() int { return h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)).Code }
 	require.Equal(t, http.StatusUnauthorized, ask())
 	w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body)
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
-	made := read[wire.Token](t, w)
+	created := read[wire.Token](t, w)
 	hash := sha256.Sum256([]byte(token))
-	require.Equal(t, hex.EncodeToString(hash[:8]), made.ID)
-	require.Equal(t, "the-admin", made.CreatedBy)
+	require.Equal(t, hex.EncodeToString(hash[:8]), created.ID)
+	require.Equal(t, "the-admin", created.CreatedBy)
 	require.NotContains(t, w.Body.String(), hex.EncodeToString(hash[:]), "not even the hash is shown")
 	require.Equal(t, http.StatusOK, ask())
 	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body).Code, "it may be repeated")
@@ -53,21 +53,21 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 		http.StatusConflict, problem.TokenExists, "")
 
 	list := read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", ""))
-	require.Equal(t, []wire.Token{made}, list.Tokens)
+	require.Equal(t, []wire.Token{created}, list.Tokens)
 
-	h.node.follow("node-b", "https://b.example:7400")
+	h.node.becomeFollower("node-b", "https://b.example:7400")
 	require.Equal(t, http.StatusOK, ask(), "every node knows it")
-	h.node.follow("", "")
+	h.node.becomeFollower("", "")
 	require.Equal(t, http.StatusOK, ask(), "without a leader, too")
-	h = again(h)
-	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+made.ID, "").Code)
+	h = leadAgain(h)
+	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+created.ID, "").Code)
 	require.Equal(t, http.StatusUnauthorized, ask())
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+made.ID, ""), http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+created.ID, ""), http.StatusNotFound, problem.NotFound, "")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/KST", ""), http.StatusBadRequest, problem.InvalidField, "id")
 }
 
-// again makes the node lead again.
-func again(h *harness) *harness {
+// leadAgain makes the node lead again.
+func leadAgain(h *harness) *harness {
 	h.node.mu.Lock()
 	defer h.node.mu.Unlock()
 	h.node.status.IsLeader = true
@@ -112,11 +112,11 @@ func TestTokensExpireByTheClock(t *testing.T) {
 		require.NoError(t, err)
 		h.change(func(c *api.Config) { c.Access.Tokens = tokens })
 		for _, token := range []string{inFile, h.state("b", access.RoleViewer, expires)} {
-			require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/v1/cluster", "", bearing(token)).Code)
+			require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)).Code)
 		}
 		<-time.After(time.Minute)
 		for _, token := range []string{inFile, h.state("c", access.RoleViewer, expires)} {
-			p := requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", bearing(token)), http.StatusUnauthorized, problem.Unauthenticated, "")
+			p := requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)), http.StatusUnauthorized, problem.Unauthenticated, "")
 			require.Contains(t, p.Detail, "expired")
 		}
 		h.server.Stop()
@@ -127,7 +127,7 @@ func TestTokensExpireByTheClock(t *testing.T) {
 func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	ours := h.held("web", "u1", 2)
+	ours := h.assignKeys("web", "u1", 2)
 	body := `{"namespace":"other","pod":"db","podUid":"u2","keys":1}`
 	require.Equal(t, http.StatusAccepted, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body).Code)
 	h.node.finish()
@@ -136,7 +136,7 @@ func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 		h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"namespace":"third","pod":"x","podUid":"u3","keys":1}`).Code)
 	h.node.generate()
 
-	limited := bearing(h.state("limited", access.RoleViewer, time.Time{}, "default", "third"))
+	limited := withBearer(h.state("limited", access.RoleViewer, time.Time{}, "default", "third"))
 	get := func(path string, more ...requestOption) string {
 		w := h.do("", http.MethodGet, path, "", append(more, limited)...)
 		require.Equal(t, http.StatusOK, w.Code, w.Body)

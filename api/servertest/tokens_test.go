@@ -16,7 +16,7 @@ func TestNoTokenFile(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, func(c *api.Config) { c.Access.Tokens = nil })
 	requireProblem(t, h.get("/v1/cluster"), http.StatusUnauthorized, problem.Unauthenticated, "")
-	token := bearing(h.state("ada", access.RoleAdmin, time.Time{}))
+	token := withBearer(h.state("ada", access.RoleAdmin, time.Time{}))
 	require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/v1/cluster", "", token).Code)
 	_, found := h.cfg.Access.Tokens.Lookup("x")
 	require.False(t, found)

@@ -50,7 +50,7 @@ func TestEachFaultNamesItsPodUntilItIsRepaired(t *testing.T) {
 			require.Zero(w, w.resultsOf(first).SoleKeys)
 			require.Equal(w, c.twinsSole, w.resultsOf(second).SoleKeys)
 			require.Equal(w, simSlots-*w.resultsOf(first).KeysInUse, w.pool().KeysLackingCopies)
-			require.Empty(w, w.overview(w.limited(access.RoleViewer, []string{"other"}, nil)).Attention.Items)
+			require.Empty(w, w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil)).Attention.Items)
 			first.defects = defects{}
 			w.run(3)
 			require.Empty(w, w.blamed())
@@ -74,8 +74,8 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		w.run(8)
 		require.Equal(w, missed, w.day().MissedProposals)
 		require.EqualValues(w, 8, w.resultsOf(second).BlocksLanded)
-		w.needs("block-lost")
-		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`, w.pageText("/ui/pools", bearing(w.tokens[access.RoleOperator])))
+		w.requireAttention("block-lost")
+		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`, w.pageText("/ui/pools", withBearer(w.tokens[access.RoleOperator])))
 		w.change(func(c *api.Config) { c.HTTP.Shares = w.shares })
 		require.Regexp(w, `(?s)loses blocks.*Results.*Sole keys.*Faults .*; it goes last`, w.pageWords("/ui/pod?open=ns/first"))
 		metrics := w.get("/metrics").Body.String()
@@ -120,7 +120,7 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		w.node.Must(fsmpb.NewCommand(&fsmpb.ResumeSigning{Targets: targets}))
 		w.beforeSlot = func() { require.Empty(w, w.blamed()) }
 		w.run(2)
-		require.Contains(w, w.needs("block-missed")[0].Text, "signed for ns/first")
+		require.Contains(w, w.requireAttention("block-missed")[0].Text, "signed for ns/first")
 		require.Zero(w, w.resultsOf(second).SoleKeys)
 		require.False(w, w.resultsOf(first).GoesLast, "it can show that the repair worked")
 	})
@@ -166,7 +166,7 @@ func TestNewLeaderDoesNotKnowAPodsFaultsYet(t *testing.T) {
 		w.run(4)
 		w.changeLeader()
 		w.run(1)
-		page := w.pageText("/ui/pools", bearing(w.tokens[access.RoleOperator]))
+		page := w.pageText("/ui/pools", withBearer(w.tokens[access.RoleOperator]))
 		require.Regexp(w, `first\W.{0,30}faults not known yet`, page)
 	})
 }
@@ -194,11 +194,11 @@ func TestGoodBlocksEndAnIncident(t *testing.T) {
 		for range 3 {
 			w.during(&w.publishes, false)
 		}
-		w.needs("proposals-failing block-missed")
+		w.requireAttention("proposals-failing block-missed")
 		w.run(5)
-		w.needs("block-missed")
+		w.requireAttention("block-missed")
 		w.during(&w.publishes, false)
-		w.needs("proposals-failing block-missed")
+		w.requireAttention("proposals-failing block-missed")
 	})
 }
 
@@ -208,7 +208,7 @@ func TestWrongVotesNameThePoolIfNoPodIsKnown(t *testing.T) {
 		w := newAlarmWorld(h)
 		w.chain.change(func() { w.chain.missHead = 1 })
 		w.run(5)
-		require.Equal(w, "main", w.needs("votes-wrong")[0].Object)
+		require.Equal(w, "main", w.requireAttention("votes-wrong")[0].Object)
 	})
 }
 

@@ -99,7 +99,7 @@ func (w *twinWorld) run(epochs int) {
 			w.beforeSlot()
 		}
 		for range simSlot / time.Second {
-			w.pass(time.Second)
+			w.advance(time.Second)
 			w.pods = slices.DeleteFunc(w.pods, w.sendReport)
 		}
 		w.slot++

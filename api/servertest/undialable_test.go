@@ -26,13 +26,13 @@ func TestMemberIsUndialableOnlyWhileItsOwnRequestsArrive(t *testing.T) {
 			reports.ServeHTTP(httptest.NewRecorder(), request)
 			exchange()
 		}
-		it := h.needs("member-undialable")[0]
+		it := h.requireAttention("member-undialable")[0]
 		require.Equal(h, "node-b runs, but cannot be dialed", it.Title)
 		require.Contains(h, it.Text, "fail from node-a,")
 		for range 5 {
 			exchange()
 		}
-		h.needs("member-unreachable")
+		h.requireAttention("member-unreachable")
 	})
 }
 
@@ -49,8 +49,8 @@ func TestNodeLearnsOfItsOneWayLinksAndOfSlowDisksFromReports(t *testing.T) {
 			}
 		})
 		exchange()
-		require.Equal(h, "node-a runs, but cannot be dialed", h.needs("member-undialable")[0].Title)
-		h.pass(time.Minute)
-		h.needs("member-undialable member-slow-disk")
+		require.Equal(h, "node-a runs, but cannot be dialed", h.requireAttention("member-undialable")[0].Title)
+		h.advance(time.Minute)
+		h.requireAttention("member-undialable member-slow-disk")
 	})
 }

@@ -22,7 +22,7 @@ func withTwoClouds(t *testing.T) *harness {
 	h.node.RaiseFeatureLevel()
 	h.withCloud()
 	h.ready()
-	h.made("/v2/projects/p/logical-clouds",
+	h.createAsAdmin("/v2/projects/p/logical-clouds",
 		`{"metadata":{"name":"other"},"spec":{"namespace":"o","user":{"userName":"jane"},"users":["joe"]}}`)
 	return h
 }
@@ -42,9 +42,9 @@ func TestUserGetsOnlyItsKubeconfig(t *testing.T) {
 	for _, token := range []string{
 		h.userToken(access.RoleOperator, cloudUnderTest, ""), h.userToken(access.RoleAdmin, "/v1", `,"projects":["p"]`),
 	} {
-		as := bearing(token)
+		as := withBearer(token)
 		requireDecision(t, false, h.do("", http.MethodGet, "/v2/projects/q/logical-clouds/other/kubeconfig", "", as), "another project")
-		loaded(t, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig", "", as))
+		loadKubeconfig(t, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig", "", as))
 		for _, path := range []string{otherCloud + "/kubeconfig", cloudUnderTest + "/kubeconfig?user=joe"} {
 			requireDecision(t, false, h.do("", http.MethodGet, path, "", as), path)
 		}
@@ -64,7 +64,7 @@ func TestUserDoesNotGetTheDefaultUsersKey(t *testing.T) {
 	h.do(access.RoleOperator, http.MethodPut, cloudUnderTest,
 		`{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"},"users":["joe"]}}`)
 	h.act("update")
-	joe := bearing(h.userToken(access.RoleOperator, cloudUnderTest, `,"user":"joe"`))
+	joe := withBearer(h.userToken(access.RoleOperator, cloudUnderTest, `,"user":"joe"`))
 	for query, want := range map[string]int{"": http.StatusAccepted, "?user=": http.StatusAccepted, "?user=jane": http.StatusForbidden} {
 		require.Equal(t, want, h.do("", http.MethodGet, cloudUnderTest+"/kubeconfig"+query, "", joe).Code, "only jane has a certificate yet: %q",
 			query)

@@ -46,7 +46,7 @@ func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.B
 	r := batch.WithContext(batch.Context())
 	r.Header = http.Header{"Accept": {q.Accept}, "Authorization": batch.Header["Authorization"], "X-Request-Id": batch.Header["X-Request-Id"]}
 	r.Header[wire.SignerRepeatHeader] = batch.Header[wire.SignerRepeatHeader]
-	w := &recorder{BatchedAnswer: &answer, header: http.Header{}}
+	w := &batchRecorder{BatchedAnswer: &answer, header: http.Header{}}
 	var f signer.Failure
 	var err error
 	defer func() {
@@ -68,17 +68,17 @@ func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.B
 	return answer
 }
 
-// recorder is the http.ResponseWriter of a request in a batch.
-type recorder struct {
+// batchRecorder is the http.ResponseWriter of a request in a batch.
+type batchRecorder struct {
 	*wire.BatchedAnswer
 
 	header http.Header
 }
 
-func (r *recorder) Header() http.Header    { return r.header }
-func (r *recorder) WriteHeader(status int) { r.Status = status }
+func (r *batchRecorder) Header() http.Header    { return r.header }
+func (r *batchRecorder) WriteHeader(status int) { r.Status = status }
 
-func (r *recorder) Write(text []byte) (int, error) {
+func (r *batchRecorder) Write(text []byte) (int, error) {
 	r.Body = append(r.Body, text...)
 	return len(text), nil
 }

@@ -88,9 +88,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if f.Pod == nil {
 		f.Pod = holder.Named()
 	}
-	status, reason := classify(r, err)
+	status, reason := classifyError(r, err)
 	f.Reason = string(reason)
-	if limit := limitOf(err); limit != "" {
+	if limit := exceededLimit(err); limit != "" {
 		f.Reason = limit
 		status = http.StatusInternalServerError
 		if f.Type == shareRequest { // Status reports come only from signer-proxy, which understands 429.
@@ -127,16 +127,16 @@ func answerFailure(w http.ResponseWriter, status int, reason string, err error) 
 	})
 }
 
-// limitOf returns the name of the limit that a request has exceeded, or "" if it failed for another reason.
-func limitOf(err error) string {
+// exceededLimit returns the name of the limit that a request has exceeded, or "" if it failed for another reason.
+func exceededLimit(err error) string {
 	if reason := signer.ReasonOf(err); reason == string(signer.TooManyChanges) || reason == string(signer.TooManyDecisions) {
 		return reason
 	}
 	return access.LimitOf(err)
 }
 
-// classify returns a status that validator clients understand, and the reason for metrics and logs.
-func classify(r *http.Request, err error) (status int, reason signerreason.Code) {
+// classifyError returns a status that validator clients understand, and the reason for metrics and logs.
+func classifyError(r *http.Request, err error) (status int, reason signerreason.Code) {
 	var invalid *message.Error
 	var denied *problem.Problem
 	switch {

@@ -206,7 +206,7 @@ func TestLongReportsPassOneAtATimeAndDelayNoShortOne(t *testing.T) {
 		h.server.cfg.Signer = slowLeader{h.slow()}
 		other := as("ns/p/1", h.podToken())
 		const short = `{"pool":"a","state":"up"}`
-		long := short + strings.Repeat(" ", shortReport)
+		long := short + strings.Repeat(" ", shortReportBytes)
 		began := time.Now()
 		var flood sync.WaitGroup
 		for i := range 10 {

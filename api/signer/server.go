@@ -82,20 +82,20 @@ type Server struct {
 	cfg     Config
 	handler http.Handler
 
-	attestation atomic.Pointer[parsed]
-	// lists and listPlaces admit the reports that list many keys.
-	lists      *semaphore.Weighted
-	listPlaces *ratelimit.Slots
+	attestation atomic.Pointer[parsedRequest]
+	// longReportLock and longReportQueue admit the reports that list many keys.
+	longReportLock  *semaphore.Weighted
+	longReportQueue *ratelimit.Slots
 }
 
 // New creates a server. It does not listen until [Server.Serve] is called.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, lists: semaphore.NewWeighted(1), listPlaces: ratelimit.NewSlots(1)}
+	s := &Server{cfg: cfg, longReportLock: semaphore.NewWeighted(1), longReportQueue: ratelimit.NewSlots(1)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.handle(s.sign))
 	mux.HandleFunc("POST "+wire.SignerBatchPath, s.handle(s.signBatch))
 	mux.HandleFunc("GET /api/v1/eth2/publicKeys", s.handle(s.publicKeys))
-	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.share))
+	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.handleShareReport))
 	mux.HandleFunc("GET /upcheck", s.upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, access.Holder{}, signer.Failure{}, errPath) })

@@ -17,12 +17,12 @@ import (
 // shareRequest is the request type that is recorded when the status report of a signer-proxy fails.
 const shareRequest = "SHARE"
 
-// shortReport is the length in bytes up to which a report waits for no other. It has room for about 160 keys.
-const shortReport = 16 << 10
+// shortReportBytes is the length in bytes up to which a report waits for no other. It has room for about 160 keys.
+const shortReportBytes = 16 << 10
 
-// share handles the status report of a signer-proxy, and answers with the keys that the proxy's validator client should
+// handleShareReport handles the status report of a signer-proxy, and answers with the keys that the proxy's validator client should
 // load.
-func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
+func (s *Server) handleShareReport(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
 	f.Type = shareRequest
 	if err := holder.RequirePod(); err != nil {
 		return err
@@ -32,26 +32,26 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 		return err
 	}
 	defer release()
-	share, err := s.passReport(r, holder, f, body)
+	share, err := s.forwardReport(r, holder, f, body)
 	if err != nil {
 		return err
 	}
 	return answerKeys(w, holder, len(share.Keys), share)
 }
 
-// passReport parses a report and gives it to the leader. Reports with a long list of keys pass one at a time, so each waits
+// forwardReport parses a report and gives it to the leader. Reports with a long list of keys pass one at a time, so each waits
 // until the leader has handled the last. All pods send their lists at once after an election, and parsing them concurrently
 // would leave no processor for Raft.
-func (s *Server) passReport(r *http.Request, holder access.Holder, f *signer.Failure, body []byte) (none shares.Share, err error) {
-	if len(body) > shortReport {
-		leave, err := s.admitList(r.Context(), holder)
+func (s *Server) forwardReport(r *http.Request, holder access.Holder, f *signer.Failure, body []byte) (none shares.Share, err error) {
+	if len(body) > shortReportBytes {
+		leave, err := s.queueLongReport(r.Context(), holder)
 		if err != nil {
 			return none, fmt.Errorf("%w: other pods' lists of keys are waiting: %w", signer.ErrUnavailable, err)
 		}
 		defer leave()
 	}
 	var report shares.Report
-	if json.Unmarshal(body, &report) != nil || !isValid(&report) {
+	if json.Unmarshal(body, &report) != nil || !isValidReport(&report) {
 		return none, &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
 	}
 	f.Pod, err = holder.PodIn(report.Pool)
@@ -76,18 +76,18 @@ func (s *Server) passReport(r *http.Request, holder access.Holder, f *signer.Fai
 	return s.cfg.Signer.Share(r.Context(), &report)
 }
 
-// admitList waits until no other long report is in progress. Each credential has one place in the queue, so that it cannot
+// queueLongReport waits until no other long report is in progress. Each credential has one place in the queue, so that it cannot
 // keep others out.
-func (s *Server) admitList(ctx context.Context, holder access.Holder) (leave func(), err error) {
-	leavePlace, err := s.listPlaces.Enter(ctx, holder.Caller().Key())
+func (s *Server) queueLongReport(ctx context.Context, holder access.Holder) (leave func(), err error) {
+	leaveQueue, err := s.longReportQueue.Enter(ctx, holder.Caller().Key())
 	if err != nil {
 		return nil, err
 	}
-	defer leavePlace()
-	if err := s.lists.Acquire(ctx, 1); err != nil {
+	defer leaveQueue()
+	if err := s.longReportLock.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	return func() { s.lists.Release(1) }, nil
+	return func() { s.longReportLock.Release(1) }, nil
 }
 
 // These are the maximum lengths in bytes of the strings in a signer-proxy's status report. The name of the Kubernetes node
@@ -97,7 +97,7 @@ const (
 	maxNodeName = 253
 )
 
-func isValid(r *shares.Report) bool {
+func isValidReport(r *shares.Report) bool {
 	return slices.Contains([]string{shares.Down, shares.Up, shares.Leaving, shares.Left}, r.State) &&
 		(r.Pool == "" || naming.IsLabel(r.Pool)) && len(r.Node) <= maxNodeName && len(r.Waiting) <= MaxBody/1024 &&
 		len(r.Group) <= maxNodeName && len(r.LoadedVersion) <= maxVersion && len(r.ShareVersion) <= maxVersion

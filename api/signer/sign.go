@@ -34,7 +34,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	}
 	f.Key = key
 	if holder.IsTool() {
-		return s.operate(w, r, holder, pubkey, body)
+		return s.signForOperator(w, r, holder, pubkey, body)
 	}
 	m, err := s.parse(body)
 	if err != nil {
@@ -72,8 +72,8 @@ func repeatsUntil(r *http.Request) time.Time {
 	return time.Now().Add(time.Duration(ms) * time.Millisecond)
 }
 
-// parsed is a request body together with its parsed message. Several requests share it, so it must not be modified.
-type parsed struct {
+// parsedRequest is a request body together with its parsed message. Several requests share it, so it must not be modified.
+type parsedRequest struct {
 	body    []byte
 	message *message.Message
 }
@@ -86,15 +86,15 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 	}
 	m, err := message.Parse(body, s.cfg.Network)
 	if err == nil && m.Attestation != nil && len(body) <= smallBody {
-		s.attestation.Store(&parsed{body, m})
+		s.attestation.Store(&parsedRequest{body, m})
 	}
 	return m, err
 }
 
-// operate signs a voluntary exit or a deposit for an operator's tool. It serves only requests that name no pod. A request on
+// signForOperator signs a voluntary exit or a deposit for an operator's tool. It serves only requests that name no pod. A request on
 // behalf of a pod never gets such a signature, even with an operator's token. Otherwise a validator client could sign exits
 // if its proxy was configured with that token.
-func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
+func (s *Server) signForOperator(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error
 		if _, err := message.Parse(body, s.cfg.Network); errors.As(err, &invalid) && invalid.Kind == message.NotSigned {

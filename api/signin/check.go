@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A browser that is sent to an unreachable provider never returns, so a node must look for that failure by itself.
+// A browser that is sent to an unreachable provider never returns, so a node must check for that failure on its own.
 const (
 	checkInterval = 30 * time.Second
 	// recheckInterval is the pause after a failed check.
@@ -26,14 +26,14 @@ type fault struct {
 
 func (f *fault) Error() string { return f.detail }
 
-// fail records a fault that only a person's sign-in can reproduce.
-func (p *provider) fail(cause signinhealth.Cause, detail string) error {
+// recordFault records a fault that only a person's sign-in can reproduce.
+func (p *provider) recordFault(cause signinhealth.Cause, detail string) error {
 	p.health.Fail(cause, detail, false)
 	return &fault{cause, detail}
 }
 
-// failDiscovery records why the provider's configuration is unusable.
-func (p *provider) failDiscovery(err error) error {
+// recordDiscoveryFault records why the provider's configuration is unusable.
+func (p *provider) recordDiscoveryFault(err error) error {
 	f := &fault{signinhealth.Unreachable, "discover --oidc-issuer " + p.Issuer + ": " + providerText(err.Error(), "")}
 	other := signinhealth.WrongIssuer
 	if _, differs := errors.AsType[*oidc.IssuerMismatchError](err); differs {
@@ -79,16 +79,16 @@ func (s *Service) checkDiscovery(ctx context.Context) bool {
 	switch {
 	case err == nil:
 		p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
-	case s.missedCheck && !p.worksDespite(ctx, err) && ctx.Err() == nil:
-		_ = p.failDiscovery(err)
+	case s.missedCheck && !p.worksWithoutDiscovery(ctx, err) && ctx.Err() == nil:
+		_ = p.recordDiscoveryFault(err)
 		p.forgetEndpoints() // People then read whom to ask, instead of their browser's error.
 	}
 	s.missedCheck = err != nil
 	return err == nil
 }
 
-// worksDespite reports whether people can still sign in with the remembered endpoints, although the configuration is unavailable.
-func (p *provider) worksDespite(ctx context.Context, failure error) bool {
+// worksWithoutDiscovery reports whether people can still sign in with the remembered endpoints, although the configuration is unavailable.
+func (p *provider) worksWithoutDiscovery(ctx context.Context, failure error) bool {
 	if _, differs := errors.AsType[*oidc.IssuerMismatchError](failure); differs {
 		return false
 	}

@@ -28,18 +28,18 @@ type rejection struct {
 	text string
 }
 
-func (r rejection) isOfGrant() bool { return r.code == "invalid_grant" }
+func (r rejection) concernsGrant() bool { return r.code == "invalid_grant" }
 
-func (r rejection) isOfClient() bool {
+func (r rejection) concernsClient() bool {
 	namesClient := r.code == "invalid_client" || r.code == "unauthorized_client"
-	return !r.isOfGrant() && (namesClient || r.status == http.StatusUnauthorized)
+	return !r.concernsGrant() && (namesClient || r.status == http.StatusUnauthorized)
 }
 
 // isOutage does not count the status 500, with which a provider may answer any code that it does not know.
 func (r rejection) isOutage() bool {
 	overloaded := r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError
 	speaksOAuth := r.code != "" || r.status == http.StatusBadRequest || r.status == http.StatusInternalServerError
-	return !r.isOfClient() && (overloaded || !speaksOAuth)
+	return !r.concernsClient() && (overloaded || !speaksOAuth)
 }
 
 // rejections has one entry for each way in which the client has sent its secret. Many providers accept only one of them.
@@ -47,24 +47,24 @@ type rejections []rejection
 
 // fault returns nil if the provider has only rejected the code.
 func (all rejections) fault() *fault {
-	if slices.ContainsFunc(all, rejection.isOfGrant) {
+	if slices.ContainsFunc(all, rejection.concernsGrant) {
 		return nil
 	}
 	if i := slices.IndexFunc(all, rejection.isOutage); i >= 0 {
 		return &fault{signinhealth.ExchangeFails, all[i].text}
 	}
-	if i := slices.IndexFunc(all, rejection.isOfClient); i >= 0 {
+	if i := slices.IndexFunc(all, rejection.concernsClient); i >= 0 {
 		return &fault{signinhealth.ClientRejected, all[i].text}
 	}
 	return nil
 }
 
-func (all rejections) areAllOfClient() bool {
-	return !slices.ContainsFunc(all, func(r rejection) bool { return !r.isOfClient() })
+func (all rejections) allConcernClient() bool {
+	return !slices.ContainsFunc(all, func(r rejection) bool { return !r.concernsClient() })
 }
 
-func (all rejections) mostTelling() rejection {
-	if i := slices.IndexFunc(all, rejection.isOfGrant); i >= 0 {
+func (all rejections) mostInformative() rejection {
+	if i := slices.IndexFunc(all, rejection.concernsGrant); i >= 0 {
 		return all[i]
 	}
 	return all[len(all)-1]
@@ -78,16 +78,16 @@ func (p *provider) exchange(ctx context.Context, client *oauth2.Config, code, ve
 		return tokens, nil
 	}
 	if rejected.fault() == nil {
-		return nil, errors.New(rejected.mostTelling().text)
+		return nil, errors.New(rejected.mostInformative().text)
 	}
 	if confirmed := p.tryInventedCode(ctx, client); confirmed != nil {
 		p.health.Fail(confirmed.cause, confirmed.detail, true)
 		return nil, confirmed
 	}
-	if rejected.areAllOfClient() { // This provider checks the code before the secret.
-		return nil, p.fail(signinhealth.ClientRejected, rejected.mostTelling().text)
+	if rejected.allConcernClient() { // This provider checks the code before the secret.
+		return nil, p.recordFault(signinhealth.ClientRejected, rejected.mostInformative().text)
 	}
-	return nil, errors.New(rejected.mostTelling().text)
+	return nil, errors.New(rejected.mostInformative().text)
 }
 
 // tryInventedCode returns nil if the provider rejects only the code.

@@ -45,9 +45,9 @@ func (id *identity) hasEmail() bool {
 	return id.claims["email"] != nil && stated
 }
 
-// counts reports whether an address may name the person. Users can set an unverified address to anything. An operator's domains
+// trustsAddress reports whether an address may name the person. Users can set an unverified address to anything. An operator's domains
 // only make up for a claim that is known to be absent, so they do not count if UserInfo could not be read.
-func (id *identity) counts(email string) bool {
+func (id *identity) trustsAddress(email string) bool {
 	if stated, verified := id.verification(); stated {
 		return verified
 	}
@@ -74,9 +74,9 @@ func omitsGroups(claims map[string]any, groupsClaim string) bool {
 	return elsewhere[groupsClaim] != nil || isTrue(claims["hasgroups"])
 }
 
-// complete adds the claims from UserInfo that the ID token lacks. The email address and its verification are always taken
+// addUserInfo adds the claims from UserInfo that the ID token lacks. The email address and its verification are always taken
 // from the same source, so that a verified flag is never applied to a different address.
-func (id *identity) complete(userInfo map[string]any) {
+func (id *identity) addUserInfo(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
 		for _, name := range verificationClaims {
@@ -95,7 +95,7 @@ func (id *identity) complete(userInfo map[string]any) {
 func (id *identity) user() access.User {
 	u := access.User{Subject: id.subject}
 	email, _ := id.claims["email"].(string)
-	if id.counts(email) {
+	if id.trustsAddress(email) {
 		u.Email = email
 	} else if len(email) <= maxEmail {
 		u.UnverifiedEmail = email
@@ -112,8 +112,8 @@ func (id *identity) user() access.User {
 	return u
 }
 
-// missing explains which claims are missing or unusable, as a hint for why the user got no role.
-func (id *identity) missing() string {
+// missingClaimsHint explains which claims are missing or unusable, as a hint for why the user got no role.
+func (id *identity) missingClaimsHint() string {
 	var list []string
 	if id.userInfoFailure != "" {
 		list = append(list, id.userInfoText())

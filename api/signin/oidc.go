@@ -31,7 +31,7 @@ const (
 	attemptCookie     = "keysteward-sign-in"
 	explanationCookie = "keysteward-sign-in-failure"
 	accountCookie     = "keysteward-refused-account"
-	attemptLife       = 10 * time.Minute
+	attemptLifetime   = 10 * time.Minute
 )
 
 // attempt is the state of one authorization code flow with PKCE. It is kept in a cookie, so that any node can finish the
@@ -48,10 +48,10 @@ type attempt struct {
 	AddedEmail bool `json:"addedEmail,omitempty"`
 }
 
-// ownPath matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
-var ownPath = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
+// localPathPattern matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
+var localPathPattern = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
 
-var cloudPath = regexp.MustCompile(`^[\w.-]{1,128}/[\w.-]{1,128}$`)
+var cloudPathPattern = regexp.MustCompile(`^[\w.-]{1,128}/[\w.-]{1,128}$`)
 
 func (s *Service) requireOIDC() error {
 	if s.provider.Issuer == "" {
@@ -65,10 +65,10 @@ func (s *Service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	a := attempt{Next: "/"}
-	if next := c.Query.Get("next"); ownPath.MatchString(next) {
+	if next := c.Query.Get("next"); localPathPattern.MatchString(next) {
 		a.Next = next
 	}
-	if cloud := c.Query.Get("cloud"); cloudPath.MatchString(cloud) {
+	if cloud := c.Query.Get("cloud"); cloudPathPattern.MatchString(cloud) {
 		a.Cloud = cloud
 	}
 	choose, err := c.Flag("choose")
@@ -83,15 +83,15 @@ func (s *Service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
 	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
-		return s.failed(c, a, failureCode(err), err), nil
+		return s.redirectFailed(c, a, failureCode(err), err), nil
 	}
 	a.State = rand.Text()
 	a.Nonce = rand.Text()
 	a.Verifier = oauth2.GenerateVerifier()
-	a.Expires = time.Now().Add(attemptLife)
+	a.Expires = time.Now().Add(attemptLifetime)
 	a.AddedEmail = !a.AddedEmail && s.provider.addsEmail(discovered)
 	client.Scopes = s.provider.scopesOf(a)
-	cookie, err := s.cookies.New(c.Request(), attemptCookie, a, attemptLife)
+	cookie, err := s.cookies.New(c.Request(), attemptCookie, a, attemptLifetime)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -127,7 +127,7 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	query := c.Request().URL.Query()
 	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) ||
 		subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
-		return s.failed(c, a, "oidc-failed",
+		return s.redirectFailed(c, a, "oidc-failed",
 			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}
 	if a.AddedEmail && query.Get("error") == "invalid_scope" {
@@ -136,30 +136,30 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
 		answer := "the provider answered " + providerText(providerError(query.Get("error"), query.Get("error_description")), "")
-		tellForm(c, explanationCookie, answer)
-		return s.failed(c, a, "oidc-failed", errors.New(answer)), nil
+		setFormMessage(c, explanationCookie, answer)
+		return s.redirectFailed(c, a, "oidc-failed", errors.New(answer)), nil
 	}
 	if wait := s.exchanges.Take(c.Caller.Key(), time.Now()); wait > 0 {
 		return httpserver.Answer{}, c.DenyRepeat(wait, "too many sign-ins from this address")
 	}
 	id, err := s.provider.identify(c.Context(), query.Get("code"), a)
 	if err != nil {
-		return s.failed(c, a, failureCode(err), err), nil
+		return s.redirectFailed(c, a, failureCode(err), err), nil
 	}
 	view := c.Node().View()
 	if s.provider.userInfoHasAddresses.Load() {
 		c.NoteUserInfoAddresses()
 	}
 	if err := s.provider.checkUserInfo(view, c.Addresses(), id, a); err != nil {
-		tellForm(c, explanationCookie, err.Error())
-		return s.failed(c, a, failureCode(err), err), nil
+		setFormMessage(c, explanationCookie, err.Error())
+		return s.redirectFailed(c, a, failureCode(err), err), nil
 	}
 	user := id.user()
 	user.Incomplete = id.mayLackClouds(view)
 	user.AddressUnknown = s.provider.missesAddress(id, a)
 	user.WantedCloud = a.Cloud
 	if err := c.SignInUser(user); err != nil {
-		return s.refused(c, a, id, err), nil
+		return s.redirectRefused(c, a, id, err), nil
 	}
 	if id.userInfoFailure != "" {
 		s.provider.noteSignInWithoutUserInfo(id)
@@ -171,22 +171,22 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return continueAt(a.Next), nil
 }
 
-// refused leads a person whom the provider has confirmed, and this cluster has not, to the sign-in form.
-func (s *Service) refused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
+// redirectRefused leads a person whom the provider has confirmed, and this cluster has not, to the sign-in form.
+func (s *Service) redirectRefused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
 	person := id.user()
-	tellForm(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
+	setFormMessage(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
 	if errors.Is(err, access.ErrSuspended) {
-		return s.failed(c, a, "oidc-suspended", err)
+		return s.redirectFailed(c, a, "oidc-suspended", err)
 	}
-	if missing := id.missing(); missing != "" {
-		tellForm(c, explanationCookie, missing)
+	if missing := id.missingClaimsHint(); missing != "" {
+		setFormMessage(c, explanationCookie, missing)
 		err = fmt.Errorf("%w; %s", err, missing)
 	}
 	if s.provider.needsUserInfoForRole(id) {
 		s.provider.health.Fail(signinhealth.UserInfoFails, id.userInfoText(), false)
-		return s.failed(c, a, "oidc-unavailable", err)
+		return s.redirectFailed(c, a, "oidc-unavailable", err)
 	}
-	return s.failed(c, a, "oidc-no-role", err)
+	return s.redirectFailed(c, a, "oidc-no-role", err)
 }
 
 // continueAt answers with a page that sends the browser on to path. An HTTP redirect would still count as coming from the
@@ -201,9 +201,9 @@ func continueAt(path string) httpserver.Answer {
 	return answer
 }
 
-// tellForm passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
+// setFormMessage passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
 // form says.
-func tellForm(c *httpserver.Call, name, text string) {
+func setFormMessage(c *httpserver.Call, name, text string) {
 	cookie := access.ExpiredCookie(c.Request(), name) //nolint:gosec // it has the attributes
 	cookie.Value = url.QueryEscape(text)
 	cookie.MaxAge = 60
@@ -213,12 +213,12 @@ func tellForm(c *httpserver.Call, name, text string) {
 
 // Explanation returns why this browser's sign-in has just failed, or "" if there are no details. It removes the cookie, so
 // the text is shown only once.
-func Explanation(c *httpserver.Call) string { return takeText(c, explanationCookie) }
+func Explanation(c *httpserver.Call) string { return takeFormMessage(c, explanationCookie) }
 
 // RefusedAccount completes the words "Your account" after a refusal, like [Explanation] only once.
-func RefusedAccount(c *httpserver.Call) string { return takeText(c, accountCookie) }
+func RefusedAccount(c *httpserver.Call) string { return takeFormMessage(c, accountCookie) }
 
-func takeText(c *httpserver.Call, name string) string {
+func takeFormMessage(c *httpserver.Call, name string) string {
 	expired := access.ExpiredCookie(c.Request(), name)
 	cookie, err := c.Request().Cookie(expired.Name)
 	if err != nil {
@@ -237,8 +237,8 @@ func failureCode(err error) string {
 	return "oidc-failed"
 }
 
-// failed leads to the sign-in form, where another attempt has the same destination. A command line may be waiting there.
-func (s *Service) failed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
+// redirectFailed leads to the sign-in form, where another attempt has the same destination. A command line may be waiting there.
+func (s *Service) redirectFailed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
 	if s.logLines.Take("", time.Now()) == 0 {
 		c.Log().Warn("OIDC sign-in failed", "error", err)
 	}

@@ -17,10 +17,10 @@ import (
 
 const (
 	providerTimeout = 10 * time.Second
-	// discoveryLife is how long the provider's discovered endpoints are cached. discoveryRetry is how long a failure is cached,
+	// discoveryLifetime is how long the provider's discovered endpoints are cached. discoveryRetry is how long a failure is cached,
 	// which limits the requests that anonymous callers can cause.
-	discoveryLife  = time.Hour
-	discoveryRetry = time.Second
+	discoveryLifetime = time.Hour
+	discoveryRetry    = time.Second
 )
 
 // OIDC describes an OpenID Connect provider, and the client that is registered there for this cluster.
@@ -97,11 +97,11 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 func (p *provider) fetchEndpoints(ctx context.Context) {
 	p.discovered, p.err = oidc.NewProvider(p.withClient(ctx), p.Issuer)
 	if p.err != nil {
-		p.err = p.failDiscovery(p.err)
+		p.err = p.recordDiscoveryFault(p.err)
 		p.until = time.Now().Add(discoveryRetry)
 		return
 	}
-	p.until = time.Now().Add(discoveryLife)
+	p.until = time.Now().Add(discoveryLifetime)
 	p.health.End(signinhealth.Unreachable, signinhealth.WrongIssuer)
 }
 
@@ -129,7 +129,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	}
 	token, err := discovered.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
 	if err != nil {
-		return nil, p.fail(signinhealth.InvalidToken, "invalid ID token: "+providerText(err.Error(), raw))
+		return nil, p.recordFault(signinhealth.InvalidToken, "invalid ID token: "+providerText(err.Error(), raw))
 	}
 	p.health.Pass(signinhealth.InvalidToken)
 	id := &identity{subject: token.Subject, groupsClaim: p.GroupsClaim, emailDomains: p.EmailDomains}
@@ -151,12 +151,12 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
 	case info.Subject != token.Subject || info.Claims(&more) != nil: // See OpenID Connect Core, section 5.3.2.
-		return nil, p.fail(signinhealth.UserInfoFails, "the provider's UserInfo is about another subject than its ID token")
+		return nil, p.recordFault(signinhealth.UserInfoFails, "the provider's UserInfo is about another subject than its ID token")
 	default:
 		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
 	}
 	before := id.user()
-	id.complete(more)
+	id.addUserInfo(more)
 	if before.LacksAddress() && !id.user().LacksAddress() {
 		p.userInfoHasAddresses.Store(true)
 	}

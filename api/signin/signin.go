@@ -44,9 +44,9 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	people := httpserver.Access{Rule: access.Rule{People: true}, Object: httpserver.OwnOnly}
 	return []httpserver.Route{
-		op(http.MethodGet, "/v1/session", all.WithSessions(), httpserver.LocalState, describe),
-		op(http.MethodPost, "/v1/session", readers.WithSessions(), httpserver.LocalState, begin),
-		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
+		op(http.MethodGet, "/v1/session", all.WithSessions(), httpserver.LocalState, describeSession),
+		op(http.MethodPost, "/v1/session", readers.WithSessions(), httpserver.LocalState, beginSession),
+		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, endSession),
 		op(http.MethodGet, "/v1/session/clouds", people.WithSessions(), httpserver.Reads, s.listOwnClouds),
 		op(http.MethodGet, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, s.describeSignIn),
 		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, httpserver.WithBody(s.redeemCode)),
@@ -57,13 +57,15 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 }
 
-func describe(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(c.Session()), nil }
+func describeSession(c *httpserver.Call) (httpserver.Answer, error) {
+	return httpserver.OK(c.Session()), nil
+}
 
-func begin(c *httpserver.Call) (httpserver.Answer, error) {
+func beginSession(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Answer{Status: http.StatusNoContent}, c.SignIn("")
 }
 
-func end(c *httpserver.Call) (httpserver.Answer, error) {
+func endSession(c *httpserver.Call) (httpserver.Answer, error) {
 	c.SignOut()
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }

@@ -18,13 +18,13 @@ func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identit
 		return nil
 	}
 	if p.userInfoHasAddresses.Load() {
-		return p.fail(signinhealth.UserInfoFails, id.userInfoText())
+		return p.recordFault(signinhealth.UserInfoFails, id.userInfoText())
 	}
 	if !p.missesAddress(id, a) || !suspendsAnAddress(v) {
 		return nil
 	}
 	if !subjectsAreAddresses(v, seen, id) {
-		return p.fail(signinhealth.AddressSuspended, id.userInfoText()+", so the address cannot be compared with the suspended ones")
+		return p.recordFault(signinhealth.AddressSuspended, id.userInfoText()+", so the address cannot be compared with the suspended ones")
 	}
 	p.health.Pass(signinhealth.AddressSuspended)
 	return nil

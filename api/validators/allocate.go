@@ -21,7 +21,7 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	if err := s.checkRequest(c.Caller, body); err != nil {
 		return httpserver.Answer{}, err
 	}
-	body.Pool = namedPool(body.Pool)
+	body.Pool = wirePoolName(body.Pool)
 	if !c.Caller.InPool(body.Pool) {
 		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
 	}
@@ -50,11 +50,11 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 		if err := s.limitRepeats(c, view, body); err != nil {
 			return httpserver.Answer{}, err
 		}
-		got, err := s.ask(c, body)
+		got, err := s.proposeAllocation(c, body)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		if granted(got, body) {
+		if isGranted(got, body) {
 			return s.answerGranted(c, body, got)
 		}
 		poll.noteCommand()
@@ -62,15 +62,15 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	return poll.answerWithoutKeys()
 }
 
-// granted reports whether the pod holds all requested keys. If it does and secrets were requested, the command has also
+// isGranted reports whether the pod holds all requested keys. If it does and secrets were requested, the command has also
 // written the audit record for their disclosure.
-func granted(got fsm.Allocated, body allocationBody) bool {
+func isGranted(got fsm.Allocated, body allocationBody) bool {
 	a := got.Allocation
 	return got.Request == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 		a.GetPod().GetUid() == body.PodUID
 }
 
-func (s *Service) ask(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
+func (s *Service) proposeAllocation(c *httpserver.Call, body allocationBody) (fsm.Allocated, error) {
 	if body.RemoteSigner {
 		sees := func(p *fsmpb.Pod) bool { return c.Caller.Sees(p.GetNamespace(), p.GetName()) }
 		if refusal := c.Node().View().RefuseSharedUID(body.pod(), sees); refusal != nil {
@@ -121,5 +121,5 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 		return answerWithheld(latest, body, refusal)
 	}
 	granted.Secrets = secrets
-	return uncached(granted), nil
+	return uncachedAnswer(granted), nil
 }

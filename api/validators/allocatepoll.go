@@ -102,7 +102,7 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 		}
 		p.view = p.call.Node().View()
 	}
-	status := pending(p.view, p.body)
+	status := pendingStatus(p.view, p.body)
 	return httpserver.Pending(status, retryAfter(status)), nil
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 func listAllocations(c *httpserver.Call) (httpserver.Answer, error) {
-	r := reading{c}
+	r := visibleState{c}
 	return r.streamJSON(r.holdings()), nil
 }
 
@@ -42,13 +42,13 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(status), nil
 }
 
-func (r reading) streamJSON(holdings iter.Seq[shares.Holding]) httpserver.Answer {
+func (r visibleState) streamJSON(holdings iter.Seq[shares.Holding]) httpserver.Answer {
 	return httpserver.Stream(httpserver.JSONType, func(w io.Writer) error { return r.writeJSON(w, holdings) })
 }
 
 // writeJSON writes the JSON of wire.Assignments piece by piece instead of building it in memory, because there can be
 // 100,000 keys.
-func (r reading) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) error {
+func (r visibleState) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) error {
 	m := r.View.Meta()
 	id, err := json.Marshal(m.GetClusterId())
 	if err != nil {
@@ -79,7 +79,7 @@ func (r reading) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) error
 
 // lastSignedEpochs maps each public key of an allocation to the target epoch of its last attestation. The epochs come from
 // the remote signer's history.
-func (r reading) lastSignedEpochs(h shares.Holding) map[string]int64 {
+func (r visibleState) lastSignedEpochs(h shares.Holding) map[string]int64 {
 	if !h.Remote {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 // This file serves /assignments, the list of which pod has which public keys. It only reads. These
 // rules apply:
 //
-//  1. The caller sees only the pods that it may read ([reading.holdings]). A search gets no others
+//  1. The caller sees only the pods that it may read ([visibleState.holdings]). A search gets no others
 //     to select from.
 //  2. The plain text lists the keys that a pod holds, or that it has as its share of a shared pool.
 //     It leaves out keys in quarantine.
@@ -26,8 +26,8 @@ func WantsHTML(r *http.Request) bool {
 
 // Assignments lists which pod holds which public key, as plain text or JSON.
 func Assignments(c *httpserver.Call) (httpserver.Answer, error) {
-	everything := func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all }
-	return SearchAssignments(c, everything)
+	unfiltered := func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all }
+	return SearchAssignments(c, unfiltered)
 }
 
 // SearchAssignments is like [Assignments], but lists only what search selects from all that the
@@ -36,8 +36,8 @@ func SearchAssignments(
 	c *httpserver.Call,
 	search func(iter.Seq[shares.Holding]) iter.Seq[shares.Holding],
 ) (httpserver.Answer, error) {
-	return ofKnownPool(func(c *httpserver.Call) (httpserver.Answer, error) {
-		r := reading{c}
+	return requireKnownPool(func(c *httpserver.Call) (httpserver.Answer, error) {
+		r := visibleState{c}
 		found := search(r.holdings())
 		a := httpserver.Stream(httpserver.TextType, func(w io.Writer) error {
 			return writeLines(w, found)

@@ -36,7 +36,7 @@ func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) 
 	}
 	var counts fsm.ChainConfirmed
 	if dryRun {
-		counts, err = foreseeConfirmation(c, command)
+		counts, err = previewConfirmation(c, command)
 	} else {
 		counts, err = httpserver.ProposeFor[fsm.ChainConfirmed](c, fsmpb.NewCommand(command))
 	}
@@ -72,7 +72,7 @@ func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChai
 	if s.cfg.AgreedChain == nil {
 		return problem.New(problem.NoBeaconNode, "the servers cannot know which epoch the chain has justified: start them with --beacon-api")
 	}
-	chain, err := s.chain()
+	chain, err := s.requireChain()
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChai
 	return nil
 }
 
-func foreseeConfirmation(c *httpserver.Call, command *fsmpb.ConfirmChain) (fsm.ChainConfirmed, error) {
+func previewConfirmation(c *httpserver.Call, command *fsmpb.ConfirmChain) (fsm.ChainConfirmed, error) {
 	if err := c.Barrier(); err != nil {
 		return fsm.ChainConfirmed{}, err
 	}

@@ -51,7 +51,7 @@ func (s *Service) encryptKeys(
 			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x",
 				named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
 		}
-		secrets.Keys = append(secrets.Keys, wire.KeySecret{Pubkey: public.String(), Path: pathOf(named[i]), Secret: key.Bytes()})
+		secrets.Keys = append(secrets.Keys, wire.KeySecret{Pubkey: public.String(), Path: derivationPath(named[i]), Secret: key.Bytes()})
 	}
 	return encryptFor(to, info, secrets)
 }

@@ -42,8 +42,8 @@ func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.
 	return httpserver.OK(wire.EjectorRequest(body)), err
 }
 
-// noteRefusedExit records every error of the webhook, including failed authentication. It does not change the answer.
-func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
+// recordRefusedExit records every error of the webhook, including failed authentication. It does not change the answer.
+func (s *Service) recordRefusedExit(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
 	if p.Kind.Status < http.StatusBadRequest {
 		return httpserver.Answer{}, p
 	}
@@ -79,11 +79,11 @@ func subjectOfExit(c *httpserver.Call) RefusedExit {
 }
 
 const (
-	// A refused exit request is remembered until the validator exits, or until refusedExitMemory has passed since the last
+	// A refused exit request is remembered until the validator exits, or until refusedExitRetention has passed since the last
 	// request. If the validator's key is unknown, there is no way to tell that the problem is solved. Such a refusal expires
-	// after unknownRefusalMemory instead. That is about three of the ejector's rounds, which take 384 seconds each.
-	refusedExitMemory    = 24 * time.Hour
-	unknownRefusalMemory = 20 * time.Minute
+	// after unknownRefusalRetention instead. That is about three of the ejector's rounds, which take 384 seconds each.
+	refusedExitRetention    = 24 * time.Hour
+	unknownRefusalRetention = 20 * time.Minute
 	// These constants bound the list of refused exit requests. Once a pool has maxRefusedOfPool entries, refusals for
 	// further keys share one entry for that pool. Once the list has maxRefusedExits entries, refusals for further pools
 	// share one entry too.
@@ -124,9 +124,9 @@ func (r *RefusedExits) Recent(view *fsm.View, now time.Time) (recent []RefusedEx
 func (r *RefusedExit) hasEnded(view *fsm.View, now time.Time) bool {
 	pubkey, err := validator.ParsePublicKey(r.Key)
 	if err != nil {
-		return now.Sub(r.Last) > unknownRefusalMemory
+		return now.Sub(r.Last) > unknownRefusalRetention
 	}
-	return fsm.HasExitEpoch(view.Key(pubkey[:])) || now.Sub(r.Last) > refusedExitMemory
+	return fsm.HasExitEpoch(view.Key(pubkey[:])) || now.Sub(r.Last) > refusedExitRetention
 }
 
 // add counts a refusal, and reports whether the caller should log it.

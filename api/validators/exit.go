@@ -50,7 +50,7 @@ func errNoBeaconNode() error {
 
 // exitingKey parses a public key and looks it up, after confirming that this node is the leader.
 func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Key, error) {
-	chain, err := s.chain()
+	chain, err := s.requireChain()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -68,8 +68,8 @@ func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Ke
 	return chain, key, nil
 }
 
-// exitTerms has the values that go into the signature of a voluntary exit.
-type exitTerms struct {
+// exitParams has the values that go into the signature of a voluntary exit.
+type exitParams struct {
 	epoch, index uint64
 	version      [4]byte // version is the fork version.
 	obstacle     string
@@ -86,18 +86,18 @@ func (c Chain) exitEpoch(now time.Time) uint64 {
 // planExit looks a validator up on the beacon node. It returns a preview of the validator's exit, and the values to sign.
 func (s *Service) planExit(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, use beacon.QueueUse,
-) (wire.ExitPreview, exitTerms, error) {
-	found, err := s.lookUp(c, use, pubkey)
+) (wire.ExitPreview, exitParams, error) {
+	found, err := s.lookUpValidator(c, use, pubkey)
 	if err != nil {
-		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
+		return wire.ExitPreview{}, exitParams{}, beaconProblem(err)
 	}
 	v := found[pubkey]
 	if v == nil {
-		return wire.ExitPreview{}, exitTerms{}, errNoValidator(pubkey.String())
+		return wire.ExitPreview{}, exitParams{}, errNoValidator(pubkey.String())
 	}
 	rules, err := s.cfg.Beacon.Rules(c.Context())
 	if err != nil {
-		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
+		return wire.ExitPreview{}, exitParams{}, beaconProblem(err)
 	}
 	preview, terms := chain.predictExit(c.Node().View(), pubkey, v, rules)
 	return preview, terms, nil
@@ -110,13 +110,13 @@ func errNoValidator(pubkey string) error {
 // predictExit returns the expected consequences of a validator's exit, and the values that its signature must cover.
 func (c Chain) predictExit(
 	view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator, rules beacon.Rules,
-) (wire.ExitPreview, exitTerms) {
+) (wire.ExitPreview, exitParams) {
 	p := wire.ExitPreview{
 		Pubkey: pubkey.String(), ValidatorIndex: httpserver.Int(v.Index), Status: v.Status, BalanceGwei: httpserver.Int(v.BalanceGwei),
 		WithdrawalCredentials: httpserver.Hex(v.WithdrawalCredentials[:]),
 	}
 	now := time.Now()
-	terms := exitTerms{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
+	terms := exitParams{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
 	present := c.epochAt(now)
 	reached := c.epochAt(now)
 	if v.HeadSlot > 0 {
@@ -158,8 +158,8 @@ func (c Chain) predictExit(
 // startOf returns when an epoch begins. It returns the zero time for an epoch in the far future, such as the one that means
 // "not scheduled".
 func (c Chain) startOf(epoch uint64) time.Time {
-	const most = 1 << 32
-	if epoch > most {
+	const limit = 1 << 32
+	if epoch > limit {
 		return time.Time{}
 	}
 	return c.GenesisTime.Add(time.Duration(int64(epoch)*c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second).UTC()
@@ -178,8 +178,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 
 var errExiting = errors.New("the validator already exits, or has exited")
 
-// exitPatience is how long a request for an exit can wait for a rejection. Older clients repeat it after 10 seconds.
-const exitPatience = 9500 * time.Millisecond
+// exitRejectionTimeout is how long a request for an exit can wait for a rejection. Older clients repeat it after 10 seconds.
+const exitRejectionTimeout = 9500 * time.Millisecond
 
 // signExit signs one voluntary exit, and submits it if the request says so.
 func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequest) (httpserver.Answer, error) {
@@ -194,33 +194,33 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	if c.Node().View().RestoreOpen() {
 		return httpserver.Answer{}, errRestoreOpen()
 	}
-	terms, err := s.termsOfExit(c, chain, validator.PublicKey(key.GetPubkey()), body)
+	terms, err := s.resolveExitParams(c, chain, validator.PublicKey(key.GetPubkey()), body)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	exits := []plannedExit{{key: key, exitTerms: terms, submit: body.Submit}}
-	if err := s.sign(c, chain, exits); err != nil {
+	exits := []plannedExit{{key: key, exitParams: terms, submit: body.Submit}}
+	if err := s.recordAndSignExits(c, chain, exits); err != nil {
 		return httpserver.Answer{}, err
 	}
 	answer := exits[0].signed()
 	if body.Submit {
-		patience := max(exitPatience-time.Since(began), beaconPatience)
-		answer.Warning, err = s.submit(c, exits[0], patience)
+		timeout := max(exitRejectionTimeout-time.Since(began), beaconTimeout)
+		answer.Warning, err = s.submitExit(c, exits[0], timeout)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
 		s.cfg.RefusedExits.forget(answer.Pubkey)
 	}
-	return uncached(answer), nil
+	return uncachedAnswer(answer), nil
 }
 
-func uncached(body any) httpserver.Answer {
+func uncachedAnswer(body any) httpserver.Answer {
 	return httpserver.Answer{Status: http.StatusOK, Header: http.Header{"Cache-Control": {"no-store"}}, Body: body}
 }
 
 // plannedExit is an exit that is about to be signed.
 type plannedExit struct {
-	exitTerms
+	exitParams
 
 	key       *fsmpb.Key
 	submit    bool
@@ -245,9 +245,9 @@ func (x plannedExit) signed() wire.SignedExit {
 	}
 }
 
-// sign signs the exits and stores the signatures in the slice. It first records the exits in the Raft log, so that no exit
+// recordAndSignExits signs the exits and stores the signatures in the slice. It first records the exits in the Raft log, so that no exit
 // is signed without an audit record or beyond the daily limit, and so that the next leader submits what this one may not.
-func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
+func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	view := c.Node().View()
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
 	exiting := make([]*fsmpb.Key, len(exits))
@@ -281,11 +281,11 @@ func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) er
 	})
 }
 
-// submit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it, their failure is only a warning.
+// submitExit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it, their failure is only a warning.
 // A rejected exit is not sent again, unless an earlier request for it still stands.
-func (s *Service) submit(c *httpserver.Call, exit plannedExit, patience time.Duration) (warning string, _ error) {
+func (s *Service) submitExit(c *httpserver.Call, exit plannedExit, timeout time.Duration) (warning string, _ error) {
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	reason := s.cfg.Beacon.Submit(ctx, beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
 	if reason == nil {
@@ -336,11 +336,11 @@ func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	}
 }
 
-// termsOfExit determines the values to sign for an exit. They come from the request, and from the beacon node if there is
+// resolveExitParams determines the values to sign for an exit. They come from the request, and from the beacon node if there is
 // one.
-func (s *Service) termsOfExit(
+func (s *Service) resolveExitParams(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
-) (terms exitTerms, err error) {
+) (terms exitParams, err error) {
 	given, err := givenForkVersion(chain, body.CapellaForkVersion)
 	if err != nil {
 		return terms, err
@@ -356,7 +356,7 @@ func (s *Service) termsOfExit(
 			return terms, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
 		}
 		//nolint:gosec // not negative
-		return exitTerms{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
+		return exitParams{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
 	}
 	preview, terms, err := s.planExit(c, chain, pubkey, beacon.RecallQueue)
 	switch {

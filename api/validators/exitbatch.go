@@ -34,20 +34,20 @@ func (s *Service) signExits(c *httpserver.Call, body wire.ExitBatch) (httpserver
 	case len(previews.KeysWithoutValidator) > 0:
 		return httpserver.Answer{}, errNoValidator(previews.KeysWithoutValidator[0])
 	}
-	if err := s.sign(c, s.cfg.Chain, exits); err != nil {
+	if err := s.recordAndSignExits(c, s.cfg.Chain, exits); err != nil {
 		return httpserver.Answer{}, err
 	}
 	var answer wire.SignedExits
 	for _, exit := range exits {
 		answer.Exits = append(answer.Exits, exit.signed())
 	}
-	return uncached(answer), nil
+	return uncachedAnswer(answer), nil
 }
 
 // planExits asks the beacon node about all validators of a batch at once.
 func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.QueueUse) (wire.ExitPreviews, []plannedExit, error) {
 	previews := wire.ExitPreviews{Validators: []wire.ExitPreview{}}
-	chain, err := s.chain()
+	chain, err := s.requireChain()
 	if err != nil {
 		return previews, nil, err
 	}
@@ -63,7 +63,7 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.
 	if s.cfg.Beacon == nil {
 		return previews, nil, errNoBeaconNode()
 	}
-	found, err := s.lookUp(c, use, pubkeys...)
+	found, err := s.lookUpValidator(c, use, pubkeys...)
 	if err != nil {
 		return previews, nil, beaconProblem(err)
 	}
@@ -82,7 +82,7 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.
 		preview, terms := chain.predictExit(view, pubkey, found[pubkey], rules)
 		terms.version = cmp.Or(version, terms.version)
 		previews.Validators = append(previews.Validators, preview)
-		exits = append(exits, plannedExit{key: key, exitTerms: terms})
+		exits = append(exits, plannedExit{key: key, exitParams: terms})
 	}
 	return previews, exits, nil
 }

@@ -32,13 +32,13 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 	}
 	view := c.Node().View()
 	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient, wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
-	return uncached(wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}), err
+	return uncachedAnswer(wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}), err
 }
 
 // pubkeyList parses the field pubkeys of a request.
-func pubkeyList(texts []string, most int) (pubkeys [][]byte, err error) {
-	if n := len(texts); n < 1 || n > most {
-		return nil, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, most)
+func pubkeyList(texts []string, limit int) (pubkeys [][]byte, err error) {
+	if n := len(texts); n < 1 || n > limit {
+		return nil, problem.BadField("pubkeys", "%d public keys: expected 1 to %d", n, limit)
 	}
 	pubkeys = make([][]byte, len(texts))
 	for i, text := range texts {

@@ -24,7 +24,7 @@ const (
 	maxImportAttempts = 5
 )
 
-func (s *Service) chain() (*Chain, error) {
+func (s *Service) requireChain() (*Chain, error) {
 	if s.cfg.Chain == nil {
 		return nil, problem.New(problem.NoWatermarks, "the servers do not know the beacon chain: start them with --network, "+
 			"or for a custom network with --genesis-time and --genesis-validators-root")
@@ -34,18 +34,18 @@ func (s *Service) chain() (*Chain, error) {
 
 // importHistory merges a slashing protection file into the histories of known keys.
 func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
-	chain, err := s.chain()
+	chain, err := s.requireChain()
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	now := time.Now()
-	clocks := []clock{{"the leader's clock", chain.epochAt(now)}}
+	clocks := []epochClock{{"the leader's clock", chain.epochAt(now)}}
 	if c.Query.Has("time") {
 		seconds, err := strconv.ParseInt(c.Query.Get("time"), 10, 64)
 		if err != nil || seconds < 1 || seconds > math.MaxInt32*100 {
 			return httpserver.Answer{}, problem.BadField("time", "%s is not a time in Unix seconds", problem.Quote(c.Query.Get("time")))
 		}
-		clocks = append(clocks, clock{"the caller's clock", chain.epochAt(time.Unix(seconds, 0))})
+		clocks = append(clocks, epochClock{"the caller's clock", chain.epochAt(time.Unix(seconds, 0))})
 	}
 	data, err := httpserver.RawBody(c)
 	if err != nil {
@@ -75,9 +75,9 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 }
 
-// clock is the current epoch according to one machine: the leader or the caller. An import is checked against both clocks,
+// epochClock is the current epoch according to one host: the leader or the caller. An import is checked against both clocks,
 // because either one can be wrong.
-type clock struct {
+type epochClock struct {
 	name  string
 	epoch uint64
 }
@@ -88,7 +88,7 @@ func (c Chain) epochAt(t time.Time) uint64 {
 
 // planImport decides for each key in the file whether its history can be imported. It returns these results, and the command
 // that imports the accepted histories.
-func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []clock) (wire.ImportedHistories, *fsmpb.ImportHistory) {
+func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []epochClock) (wire.ImportedHistories, *fsmpb.ImportHistory) {
 	results := wire.ImportedHistories{Keys: make([]wire.ImportedHistory, len(file.Keys))}
 	command := &fsmpb.ImportHistory{}
 	for i, k := range file.Keys {
@@ -110,7 +110,7 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []cl
 
 // rejectHistory returns why a key's history must not be imported, or "" if it may be. The stored history never moves
 // backward, so an epoch far in the future would block the key permanently.
-func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []clock) string {
+func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []epochClock) string {
 	h := known.GetHolder()
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 		return "the pods of its shared pool sign with it: move it to another pool first"
@@ -141,7 +141,7 @@ func importedHistory(k signinghistory.Key) *fsmpb.SigningHistory {
 
 // exportHistory answers with a slashing protection file.
 func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (httpserver.Answer, error) {
-	chain, err := s.chain()
+	chain, err := s.requireChain()
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

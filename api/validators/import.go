@@ -43,7 +43,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	}
 	pool := body.Pool
 	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
-		pool = namedPool(pool)
+		pool = wirePoolName(pool)
 	}
 	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
@@ -142,8 +142,8 @@ func (s *Service) cannotHaveSigned(c *httpserver.Call, pubkey []byte, body wire.
 	return chosen && !hasSigned && s.cfg.BeforeGenesis != nil && s.cfg.BeforeGenesis(c.Context())
 }
 
-// pathOf returns the key's EIP-2334 derivation path, or "" for an imported key.
-func pathOf(k *fsmpb.Key) string {
+// derivationPath returns the key's EIP-2334 derivation path, or "" for an imported key.
+func derivationPath(k *fsmpb.Key) string {
 	if k.GetImported() {
 		return ""
 	}

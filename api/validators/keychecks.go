@@ -79,7 +79,7 @@ func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []condi
 // movingFacts returns the facts of the keys that would change their pool, if each maxMove of them moved together.
 func movingFacts(view *fsm.View, facts []conditions.Facts, pool string) (moving []conditions.Facts, _ error) {
 	for batch := range slices.Chunk(facts, maxMove) {
-		move := &fsmpb.MoveKeys{Pool: namedPool(pool)}
+		move := &fsmpb.MoveKeys{Pool: wirePoolName(pool)}
 		for _, f := range batch {
 			move.Pubkeys = append(move.Pubkeys, f.Key.GetPubkey())
 		}

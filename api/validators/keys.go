@@ -15,7 +15,7 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if c.Query.Has("state") && !state.Valid() {
 		return httpserver.Answer{}, problem.BadField("state", "invalid key state %s", problem.Quote(string(state)))
 	}
-	from, err := cursor(c)
+	from, err := queryCursor(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -28,17 +28,17 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if byIndex && err != nil {
 		return httpserver.Answer{}, problem.BadField("validatorIndex", "expected a number from 0")
 	}
-	keys, next := page(reading{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
+	keys, next := paginate(visibleState{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
 		if byIndex && (k.GetValidatorIndex() != index || k.GetValidatorStatus() == "") {
 			return false
 		}
 		return state == "" || string(state) == keyState(k.GetState())
-	}, func(k *fsmpb.Key) wire.Key { return s.keyWithPlace(c, k) })
-	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil
+	}, func(k *fsmpb.Key) wire.Key { return s.keyWithQueuePosition(c, k) })
+	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: visibleState{c}.keyCounts(), NextCursor: next}), nil
 }
 
-// keyWithPlace describes a key with its submitted exit, and with its place in the queue of deposits if it waits there.
-func (s *Service) keyWithPlace(c *httpserver.Call, k *fsmpb.Key) wire.Key {
+// keyWithQueuePosition describes a key with its submitted exit, and with its place in the queue of deposits if it waits there.
+func (s *Service) keyWithQueuePosition(c *httpserver.Call, k *fsmpb.Key) wire.Key {
 	w := keyOf(c, c.View, k)
 	w.Exit = s.exitOf(c.View, k)
 	if s.cfg.Queued == nil || k.GetValidatorStatus() != "" {
@@ -55,11 +55,11 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	k := reading{c}.key(pubkey)
+	k := visibleState{c}.key(pubkey)
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
-	w := s.keyWithPlace(c, k)
+	w := s.keyWithQueuePosition(c, k)
 	if holderShown := k.GetHolder().GetName() == w.Holder.Pod; holderShown {
 		w.Uses = usesOf(c.View, k)
 	}
@@ -76,7 +76,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 	if c.Query.Has("state") && !state.Valid() {
 		return httpserver.Answer{}, problem.BadField("state", "invalid deposit state %s", problem.Quote(string(state)))
 	}
-	from, err := cursor(c)
+	from, err := queryCursor(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -85,11 +85,11 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	view := c.View
-	deposits, next := page(reading{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, func(d *fsmpb.Deposit) bool {
+	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, func(d *fsmpb.Deposit) bool {
 		return state == "" || string(state) == depositState(d.GetState())
 	}, func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) })
 	answered := wire.DepositPage{
-		Deposits: deposits, Counts: reading{c}.depositCounts(), NextCursor: next,
+		Deposits: deposits, Counts: visibleState{c}.depositCounts(), NextCursor: next,
 		Waiting: waitingOf(view.DepositStatus()),
 	}
 	if s.cfg.Stakes != nil {
@@ -110,15 +110,15 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	d := reading{c}.deposit(pubkey)
+	d := visibleState{c}.deposit(pubkey)
 	if d == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no deposit for key %s", httpserver.Hex(pubkey))
 	}
 	return httpserver.OK(depositOf(c.View, d)), nil
 }
 
-// page returns up to limit matching rows. If more rows match, it also returns the cursor for the next page.
-func page[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
+// paginate returns up to limit matching rows. If more rows match, it also returns the cursor for the next page.
+func paginate[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
 	items = []W{}
 	var last []byte
 	for row := range rows {

@@ -44,7 +44,7 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.OK(s.leaseOf(c, pod)), nil
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(renewal)); err != nil {
-		return httpserver.Answer{}, notHolder(err)
+		return httpserver.Answer{}, notHolderProblem(err)
 	}
 	return httpserver.OK(s.leaseOf(c, pod)), nil
 }
@@ -58,9 +58,9 @@ func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	}
 }
 
-// notHolder returns the problem NotTheHolder if err means that the pod has lost its keys and must stop signing. Other errors
+// notHolderProblem returns the problem NotTheHolder if err means that the pod has lost its keys and must stop signing. Other errors
 // are returned unchanged. A plain "not-found" would be ambiguous, because an unknown URL path gets that answer too.
-func notHolder(err error) error {
+func notHolderProblem(err error) error {
 	var refusal *fsm.Refusal
 	if errors.As(err, &refusal) && (refusal.Code == fsm.NotFound || refusal.Code == fsm.StaleFence) {
 		return problem.New(problem.NotTheHolder, "%s", refusaltext.Of(refusal.Detail))

@@ -38,7 +38,7 @@ type keyCollector struct {
 	shares *shares.Shares
 
 	mu     sync.Mutex
-	census census
+	cached allocationCounts
 }
 
 // Describe implements prometheus.Collector.
@@ -78,10 +78,10 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 	send(descAwaited, awaitedExits(view))
 	now := c.count(view, time.Now())
 	send(descAllocated, float64(now.held), "held")
-	send(descAllocated, float64(now.resting), "resting")
+	send(descAllocated, float64(now.quarantined), "resting")
 	send(descRequests, float64(now.waiting))
-	send(descOldest, now.age(time.Now()))
-	for pool, counts := range c.pools.of(view) {
+	send(descOldest, now.oldestRequestAge(time.Now()))
+	for pool, counts := range c.pools.current(view) {
 		for state, n := range counts {
 			send(descPoolKeys, float64(n), view.PoolName(pool), state)
 		}
@@ -101,30 +101,30 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// census has the counts that can be computed only by scanning the state.
-type census struct {
-	held, resting, waiting int
-	oldest                 time.Time // oldest is when the oldest request began, or zero if there is none.
-	at                     time.Time
-	took                   time.Duration
+// allocationCounts has the counts that can be computed only by scanning the state.
+type allocationCounts struct {
+	held, quarantined, waiting int
+	oldest                     time.Time // oldest is when the oldest request began, or zero if there is none.
+	at                         time.Time
+	took                       time.Duration
 }
 
-// censusReuse limits the time spent on scanning the state: if a scan took d, its result is cached for censusReuse * d. With
+// scanReuseFactor limits the time spent on scanning the state: if a scan took d, its result is cached for scanReuseFactor * d. With
 // a million pods, a scan takes a noticeable fraction of a second, so frequent scrapes must not repeat it.
-const censusReuse = 50
+const scanReuseFactor = 50
 
-func (c *keyCollector) count(view *fsm.View, now time.Time) census {
+func (c *keyCollector) count(view *fsm.View, now time.Time) allocationCounts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Sub(c.census.at) < censusReuse*c.census.took {
-		return c.census
+	if now.Sub(c.cached.at) < scanReuseFactor*c.cached.took {
+		return c.cached
 	}
-	n := census{at: now}
+	n := allocationCounts{at: now}
 	for a := range view.Allocations() {
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
 			n.held++
 		} else {
-			n.resting++
+			n.quarantined++
 		}
 	}
 	for r := range view.Requests() {
@@ -134,12 +134,12 @@ func (c *keyCollector) count(view *fsm.View, now time.Time) census {
 		}
 	}
 	n.took = time.Since(now)
-	c.census = n
+	c.cached = n
 	return n
 }
 
-// age returns the age of the oldest request in seconds.
-func (n census) age(now time.Time) float64 {
+// oldestRequestAge returns the age of the oldest request in seconds.
+func (n allocationCounts) oldestRequestAge(now time.Time) float64 {
 	if n.oldest.IsZero() {
 		return 0
 	}

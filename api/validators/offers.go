@@ -91,7 +91,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 		Pool: pool.GetName(), Id: body.ID, Count: uint32(body.Count), AmountGwei: uint64(body.AmountGwei), From: uint32(body.From),
 		FirstIndex: view.OfferStart(pool.GetId(), body.ID),
 	}
-	secrets, pubkeys, err := s.derive(c.Context(), offer.GetFirstIndex()+uint64(offer.GetFrom()), int(min(offerPage, body.Count-body.From)))
+	secrets, pubkeys, err := s.deriveKeys(c.Context(), offer.GetFirstIndex()+uint64(offer.GetFrom()), int(min(offerPage, body.Count-body.From)))
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -106,7 +106,7 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	}
 	page, err := s.signDepositData(c, c.Node().View(), secrets, pubkeys)
 	page.Next = next
-	return uncached(page), err
+	return uncachedAnswer(page), err
 }
 
 func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
@@ -145,8 +145,8 @@ func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body w
 	return nil
 }
 
-// derive derives n keys from the seed, starting at the index first. The caller must zero the secrets after use.
-func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
+// deriveKeys derives n keys from the seed, starting at the index first. The caller must zero the secrets after use.
+func (s *Service) deriveKeys(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
 	list := make([]*fsmpb.Key, n)
 	for i := range list {
 		list[i] = &fsmpb.Key{Index: first + uint64(i)}
@@ -233,7 +233,7 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	page, err := s.signDepositData(c, view, secrets, pubkeys)
 	page.Next = next
 	page.LeftOut = leftOut
-	return uncached(page), err
+	return uncachedAnswer(page), err
 }
 
 // registerOffers registers deposit data that was issued earlier. For each key in the data, it finds the derivation index and
@@ -279,8 +279,8 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 	}
 	for i, given := range body.Deposits {
 		d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
-		err := cmp.Or(hexInto(d.PublicKey[:], given.Pubkey), hexInto(d.Credentials[:], given.WithdrawalCredentials),
-			hexInto(d.Signature[:], given.Signature))
+		err := cmp.Or(decodeHexInto(d.PublicKey[:], given.Pubkey), decodeHexInto(d.Credentials[:], given.WithdrawalCredentials),
+			decodeHexInto(d.Signature[:], given.Signature))
 		err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion))
 		if err != nil {
 			return nil, problem.BadField("deposits", "entry %d: %v", i+1, err)
@@ -296,7 +296,7 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 	return wanted, nil
 }
 
-func hexInto(to []byte, text string) error {
+func decodeHexInto(to []byte, text string) error {
 	data, err := hex.DecodeString(strings.TrimPrefix(text, "0x"))
 	if err != nil || len(data) != len(to) {
 		return fmt.Errorf("expected a value of %d hex digits", 2*len(to))
@@ -327,7 +327,7 @@ func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsm
 		if step >= registrationStep {
 			return httpserver.Int(fsm.FirstOfferedIndex + searched), nil
 		}
-		secrets, pubkeys, err := s.derive(ctx, fsm.FirstOfferedIndex+searched, offerPage)
+		secrets, pubkeys, err := s.deriveKeys(ctx, fsm.FirstOfferedIndex+searched, offerPage)
 		validator.ZeroAll(secrets)
 		if err != nil {
 			return 0, err

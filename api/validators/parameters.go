@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// cursor returns the position at which a page starts, which is just after the public key in the query parameter "cursor".
-func cursor(c *httpserver.Call) ([]byte, error) {
+// queryCursor returns the position at which a page starts, which is just after the public key in the query parameter "cursor".
+func queryCursor(c *httpserver.Call) ([]byte, error) {
 	if !c.Query.Has("cursor") {
 		return nil, nil
 	}

@@ -18,17 +18,17 @@ func pauseOf(p *fsmpb.Pause) wire.Pause {
 	if p == nil {
 		return wire.Pause{}
 	}
-	word := func(name, prefix string) string {
+	enumLabel := func(name, prefix string) string {
 		return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, prefix)), "_", "-")
 	}
 	return wire.Pause{
-		Scope: word(p.GetTarget().GetScope().String(), "SCOPE_"), Name: p.GetTarget().GetName(), Cause: word(p.GetCause().String(), "CAUSE_"),
+		Scope: enumLabel(p.GetTarget().GetScope().String(), "SCOPE_"), Name: p.GetTarget().GetName(), Cause: enumLabel(p.GetCause().String(), "CAUSE_"),
 		Pool: p.GetTarget().GetPool(), Reason: p.GetReason(), By: p.GetBy(), Since: httpserver.Time(p.GetWallMs()),
 	}
 }
 
-// pauses lists the signing pauses that can affect the caller's keys.
-func pauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
+// visiblePauses lists the signing pauses that can affect the caller's keys.
+func visiblePauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
 	list := wire.Pauses{Pauses: []wire.Pause{}}
 	for p := range view.Pauses() {
 		t := p.GetTarget()
@@ -52,7 +52,7 @@ func seesPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 }
 
 func listPauses(c *httpserver.Call) (httpserver.Answer, error) {
-	return httpserver.OK(pauses(c, c.View)), nil
+	return httpserver.OK(visiblePauses(c, c.View)), nil
 }
 
 // MayPause reports whether the caller may pause a target. A caller that is limited to namespaces may not pause single keys,
@@ -181,7 +181,7 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
-	answer := pauses(c, view)
+	answer := visiblePauses(c, view)
 	answer.KeystoreKeys, answer.PodsWithKeystores = PodsWithKeystores(view, targets...)
 	answer.KeystorePods = namesOfPods(answer.PodsWithKeystores)
 	return httpserver.OK(answer), nil
@@ -274,7 +274,7 @@ func (s *Service) resumeSigning(c *httpserver.Call, body wire.ResumeRequest) (ht
 			return httpserver.Answer{}, err
 		}
 	}
-	return httpserver.OK(pauses(c, c.Node().View())), nil
+	return httpserver.OK(visiblePauses(c, c.Node().View())), nil
 }
 
 // pausesOf returns the pauses that cover any of the keys.

@@ -27,11 +27,11 @@ const (
 	reasonRecentlySigned = "recently-signed"
 )
 
-// pending describes a pending request.
-func pending(view *fsm.View, body allocationBody) wire.PendingAllocation {
+// pendingStatus describes a pending request.
+func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	r := view.Request(body.Namespace, body.Pod)
 	if r.GetPod().GetUid() != body.PodUID {
-		return superseded(view, body, r)
+		return supersededStatus(view, body, r)
 	}
 	p := PendingOf(view, r)
 	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && awaitsConfirmation(view) {
@@ -78,9 +78,9 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	return p
 }
 
-// superseded describes a request that disappeared from the state before it could be answered. Either it was withdrawn, or a
+// supersededStatus describes a request that disappeared from the state before it could be answered. Either it was withdrawn, or a
 // pod with the same name and another UID replaced it.
-func superseded(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.PendingAllocation {
+func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.PendingAllocation {
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
 		Namespace: body.Namespace, Pod: body.Pod, PodUID: body.PodUID,
@@ -128,7 +128,7 @@ func reasonFor(
 	switch reason.Code {
 	case reasonOtherUID:
 		reason.Since = httpserver.Time(a.GetSinceWallMs())
-		reason.Detail = otherUID(view.Meta(), a)
+		reason.Detail = otherUIDText(view.Meta(), a)
 	case reasonQuarantine:
 		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until %s",
 			format.Plural(p.Missing, "key"), endOfQuarantine(view, r))
@@ -187,7 +187,7 @@ func whyUnpaid(pool *fsmpb.Pool) string {
 	return "nothing is paid until an admin names the pool of adopted keys with keysteward keys move"
 }
 
-func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
+func otherUIDText(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), RestsUntil(m, a))
 	}

@@ -23,9 +23,9 @@ import (
 // maxMove is the maximum number of keys that one request can move.
 const maxMove = 1000
 
-// namedPool converts a pool's name to the form used in commands and answers: "" for the default pool, and otherwise the name
+// wirePoolName converts a pool's name to the form used in commands and answers: "" for the default pool, and otherwise the name
 // itself.
-func namedPool(name string) string {
+func wirePoolName(name string) string {
 	if name == fsm.DefaultPool {
 		return ""
 	}
@@ -33,7 +33,7 @@ func namedPool(name string) string {
 }
 
 func checkPool(view *fsm.View, name string) error {
-	if namedPool(name) == "" || view.Pool(name) != nil {
+	if wirePoolName(name) == "" || view.Pool(name) != nil {
 		return nil
 	}
 	p := problem.New(problem.NotFound, "pool %s does not exist: create it with keysteward apply, or see keysteward pools list",
@@ -57,7 +57,7 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 // leader's report on how well pods serve the shared pools.
 func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
 	list := []wire.Pool{}
-	counts := s.poolCounts.of(view)
+	counts := s.poolCounts.current(view)
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		if caller.HasPool(pool.GetName()) {
 			list = append(list, s.poolOf(view, pool, counts, all, coverage))
@@ -74,7 +74,7 @@ func (s *Service) answerPool(c *httpserver.Call, view *fsm.View, warnings []stri
 	if err := checkPool(view, c.Param("pool")); err != nil {
 		return httpserver.Answer{}, err
 	}
-	pool := s.poolOf(view, view.Pool(c.Param("pool")), s.poolCounts.of(view), c.Shares(), c.Shares().Coverage())
+	pool := s.poolOf(view, view.Pool(c.Param("pool")), s.poolCounts.current(view), c.Shares(), c.Shares().Coverage())
 	pool.Warnings = append(pool.Warnings, warnings...)
 	pool.Credentials = s.credentials.Of(view)[view.Pool(c.Param("pool")).GetId()]
 	return httpserver.OK(pool), nil
@@ -131,16 +131,16 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 type keysByPool map[uint32]map[string]int64
 
 // poolCounts counts the keys of each pool, which needs a scan of all keys. In a large cluster the result is reused for a
-// while: see censusReuse.
+// while: see scanReuseFactor.
 type poolCounts struct {
 	mu     sync.Mutex
 	counts keysByPool
 	until  time.Time
 }
 
-// of returns the key counts of each pool, possibly from the cache. It returns nil if only the default pool exists. Callers
+// current returns the key counts of each pool, possibly from the cache. It returns nil if only the default pool exists. Callers
 // must not modify the result.
-func (p *poolCounts) of(view *fsm.View) keysByPool {
+func (p *poolCounts) current(view *fsm.View) keysByPool {
 	const fewKeys = 5000
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,14 +158,14 @@ func (p *poolCounts) of(view *fsm.View) keysByPool {
 		keys++
 	}
 	p.counts = keysByPool{}
-	for of, n := range byState {
-		if p.counts[of[0]] == nil {
-			p.counts[of[0]] = map[string]int64{}
+	for stateNumber, n := range byState {
+		if p.counts[stateNumber[0]] == nil {
+			p.counts[stateNumber[0]] = map[string]int64{}
 		}
-		p.counts[of[0]][keyState(fsmpb.KeyState(of[1]))] = n //nolint:gosec // it was one
+		p.counts[stateNumber[0]][keyState(fsmpb.KeyState(stateNumber[1]))] = n //nolint:gosec // it was one
 	}
 	if keys > fewKeys {
-		p.until = began.Add(censusReuse * time.Since(began))
+		p.until = began.Add(scanReuseFactor * time.Since(began))
 	}
 	return p.counts
 }
@@ -241,7 +241,7 @@ func moveKeys(c *httpserver.Call, body wire.KeyMove) (httpserver.Answer, error) 
 	if body.Pool == "" {
 		return httpserver.Answer{}, problem.BadField("pool", "required: the name of a pool, or default")
 	}
-	move := &fsmpb.MoveKeys{Pool: namedPool(body.Pool)}
+	move := &fsmpb.MoveKeys{Pool: wirePoolName(body.Pool)}
 	for _, text := range body.Pubkeys {
 		pubkey, err := pubkeyField("pubkeys", text)
 		if err != nil {

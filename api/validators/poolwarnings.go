@@ -23,8 +23,8 @@ const (
 	lowestUsualCap     = 10_000
 )
 
-// namedPods is how many pods a warning names.
-const namedPods = 5
+// maxNamedPods is how many pods a warning names.
+const maxNamedPods = 5
 
 // settingWarnings names the settings that are valid, but can be mistakes.
 func settingWarnings(s *fsmpb.PoolSettings) []string {
@@ -92,13 +92,13 @@ func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (wa
 
 // podWarnings names the pods that have or await keys of the pool, but would be refused under the settings s.
 func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
-	var barred, unshared, withKeystores []string
+	var inForbiddenNamespace, withOwnAllocation, withKeystores []string
 	add := func(pod *fsmpb.Pod, hasKeystores bool) {
 		name := fsm.PodTarget(pod).GetName()
 		if !fsm.AllowsNamespace(&fsmpb.Pool{Settings: s}, pod.GetNamespace()) {
-			barred = append(barred, name)
+			inForbiddenNamespace = append(inForbiddenNamespace, name)
 		} else if s.GetCopies() > 0 {
-			unshared = append(unshared, name)
+			withOwnAllocation = append(withOwnAllocation, name)
 		}
 		if hasKeystores && s.GetNoKeystores() {
 			withKeystores = append(withKeystores, name)
@@ -118,13 +118,13 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 		slices.Sort(pods)
 		pods = slices.Compact(pods)
 		if len(pods) > 0 {
-			examples := strings.Join(pods[:min(len(pods), namedPods)], ", ")
+			examples := strings.Join(pods[:min(len(pods), maxNamedPods)], ", ")
 			warnings = append(warnings, fmt.Sprintf(text, format.Plural(len(pods), "pod"), examples))
 		}
 	}
-	warn(barred, "the pool does not allow the namespace of %s, such as %s: such a pod keeps the keys that it has or has requested, "+
+	warn(inForbiddenNamespace, "the pool does not allow the namespace of %s, such as %s: such a pod keeps the keys that it has or has requested, "+
 		"and signs with them, but gets none when it restarts; to end that now, stop it and run keysteward release")
-	warn(unshared, "the pool is shared, but keys stay allocated to %s, such as %s: such a pod signs on, "+
+	warn(withOwnAllocation, "the pool is shared, but keys stay allocated to %s, such as %s: such a pod signs on, "+
 		"but its replacement gets no keys until it joins the pool with keysteward signer-proxy --pool")
 	warn(withKeystores, "keystores are already with %s, such as %s: they cannot be taken back, "+
 		"and a pod that restarts gets no keys until it uses the remote signer")

@@ -11,17 +11,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// released is the reason code for keys that are in quarantine because they were released.
-const released = podproof.CodeReleased
+// codeReleased is the reason code for keys that are in quarantine because they were released.
+const codeReleased = podproof.CodeReleased
 
-// restOf returns why keys are quarantined, and which events would end the quarantine.
-func restOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
-	return wire.Rest{Code: restCode(a), Detail: a.GetDetail(), EndedBy: endings(m, a)}
+// quarantineOf returns why keys are quarantined, and which events would end the quarantine.
+func quarantineOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
+	return wire.Rest{Code: quarantineCode(a), Detail: a.GetDetail(), EndedBy: quarantineEndings(m, a)}
 }
 
-func restCode(a *fsmpb.Allocation) string {
+func quarantineCode(a *fsmpb.Allocation) string {
 	if a.GetCode() == "" {
-		return released // Older versions did not store the code.
+		return codeReleased // Older versions did not store the code.
 	}
 	return a.GetCode()
 }
@@ -32,23 +32,23 @@ func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	if a.GetCode() == "" {
 		return wire.Rest{}
 	}
-	return wire.Rest{Code: a.GetCode(), Detail: a.GetDetail(), EndedBy: endings(m, a)}
+	return wire.Rest{Code: a.GetCode(), Detail: a.GetDetail(), EndedBy: quarantineEndings(m, a)}
 }
 
 // RestsUntil describes what ends the quarantine of an allocation, in words that can follow "until".
 func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetProof() == nil && a.GetCode() == podproof.CodeRestored {
-		return strings.Join(endings(m, a), ", or ")
+		return strings.Join(quarantineEndings(m, a), ", or ")
 	}
 	if a.GetProof() == nil {
-		return "there is proof of termination, such as " + strings.Join(endings(m, a), ", or ")
+		return "there is proof of termination, such as " + strings.Join(quarantineEndings(m, a), ", or ")
 	}
-	return endings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
+	return quarantineEndings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
 }
 
-// endings lists the events that would end a quarantine, the most likely first. The same texts appear in events and in log
+// quarantineEndings lists the events that would end a quarantine, the most likely first. The same texts appear in events and in log
 // messages.
-func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
+func quarantineEndings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	left := func(at uint64) time.Duration {
 		return (time.Duration(httpserver.Int(at-min(at, m.GetClusterTimeMs()))) * time.Millisecond).Round(time.Second)
 	}
@@ -63,7 +63,7 @@ func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	if at := a.GetLeaseUntilMs(); at > 0 {
 		h.Lease = fmt.Sprintf("in %s of cluster time", left(at))
 	}
-	return podproof.EndedBy(restCode(a), h)
+	return podproof.EndedBy(quarantineCode(a), h)
 }
 
 // proofOf converts the proof that a pod has stopped to its form in the API. For nil it returns the zero value, which JSON

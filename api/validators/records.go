@@ -47,7 +47,7 @@ func holdingOf(view *fsm.View, h shares.Holding) wire.Allocation {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		w.State = wire.AllocationStateResting
 		w.RestsUntil = RestsUntil(m, a)
-		w.Rest = restOf(m, a)
+		w.Rest = quarantineOf(m, a)
 	} else {
 		w.Holder = deletionOf(m, a)
 	}
@@ -58,9 +58,9 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 	terms := view.TermsOf(k)
 	w := wire.Key{
 		Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyState(keyState(k.GetState())),
-		Index: httpserver.Int(k.GetIndex()), Path: pathOf(k),
+		Index: httpserver.Int(k.GetIndex()), Path: derivationPath(k),
 		Fence: httpserver.Int(k.GetFence()), ReservedBy: k.GetReservedBy(),
-		Pool: namedPool(view.PoolOf(k)), External: terms.GetExternal() || fsm.IsOfferedIndex(k),
+		Pool: wirePoolName(view.PoolOf(k)), External: terms.GetExternal() || fsm.IsOfferedIndex(k),
 		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()), CurrentCredentials: httpserver.Hex(view.CurrentCredentials(k)),
 	}
 	w.Reimportable = view.CanReturn(k)
@@ -125,7 +125,7 @@ func depositCounts(m *fsmpb.Meta) map[string]int64 {
 
 func depositOf(view *fsm.View, d *fsmpb.Deposit) wire.Deposit {
 	w := wire.Deposit{
-		Pool:   namedPool(view.PoolOf(view.Key(d.GetPubkey()))),
+		Pool:   wirePoolName(view.PoolOf(view.Key(d.GetPubkey()))),
 		Pubkey: httpserver.Hex(d.GetPubkey()), State: wire.DepositState(depositState(d.GetState())),
 		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()),
 		Signature: httpserver.Hex(d.GetSignature()),

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release releases a pod's keys. [Service.proof] decides whether the release also counts as proof that the pod has stopped.
+// release releases a pod's keys. [Service.terminationProof] decides whether the release also counts as proof that the pod has stopped.
 func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	body, confirmed, err := releaseBody(c)
 	if err != nil {
@@ -22,8 +22,8 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	if confirmed && hasKeystoreOfOthers(c.Caller, view, body.GetPodUid()) {
 		return httpserver.Answer{}, c.DenyAccess("this pod, which has a keystore of another pool")
 	}
-	body.Proof = s.proof(c.Caller, confirmed)
-	body.Code = released
+	body.Proof = s.terminationProof(c.Caller, confirmed)
+	body.Code = codeReleased
 	body.Detail = "by " + c.Caller.Name
 	body.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
 	return c.Change(fsmpb.NewCommand(body))
@@ -77,9 +77,9 @@ func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err e
 	return body, confirmed, nil
 }
 
-// proof returns the proof of termination to record with a release. A release counts as proof if an operator confirms that the
+// terminationProof returns the proof of termination to record with a release. A release counts as proof if an operator confirms that the
 // pod has stopped, or if the servers require no independent proof ([WitnessNone]). Otherwise proof returns nil.
-func (s *Service) proof(by access.Caller, confirmed bool) *fsmpb.Proof {
+func (s *Service) terminationProof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:
 		return &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: by.Name}

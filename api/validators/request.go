@@ -59,12 +59,12 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 	if !naming.IsPodUID(r.PodUID) {
 		return problem.BadField("podUid", naming.PodUIDWanted)
 	}
-	most := s.cfg.MaxKeysPerPod
+	limit := s.cfg.MaxKeysPerPod
 	if by.Pod != nil {
-		most = min(most, by.MaxKeys)
+		limit = min(limit, by.MaxKeys)
 	}
-	if r.Keys < 1 || r.Keys > int64(most) {
-		return problem.BadField("keys", "%d is not between 1 and %d", r.Keys, most)
+	if r.Keys < 1 || r.Keys > int64(limit) {
+		return problem.BadField("keys", "%d is not between 1 and %d", r.Keys, limit)
 	}
 	if r.Shrink && !r.RemoteSigner {
 		return problem.BadField("shrink", "keystores cannot be taken back: it needs remoteSigner")
@@ -110,7 +110,7 @@ func (s *Service) limitRepeats(c *httpserver.Call, view *fsm.View, body allocati
 	if a == nil {
 		return nil
 	}
-	wait := s.repeats.Take(fmt.Sprintf("%s/%s %d", body.Namespace, body.Pod, a.GetFence()), time.Now())
+	wait := s.repeatLimit.Take(fmt.Sprintf("%s/%s %d", body.Namespace, body.Pod, a.GetFence()), time.Now())
 	if wait == 0 {
 		return nil
 	}

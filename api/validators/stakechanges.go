@@ -59,7 +59,7 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 
 func getStakeChange(c *httpserver.Call) (httpserver.Answer, error) {
 	change := c.View.StakeChange(c.Param("id"))
-	if change == nil || !(reading{c}).seesChange(change) {
+	if change == nil || !(visibleState{c}).seesChange(change) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "stake change %s does not exist", problem.Quote(c.Param("id")))
 	}
 	return httpserver.OK(stakeChangeOf(change)), nil
@@ -71,7 +71,7 @@ func listStakeChanges(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	list := wire.StakeChangePage{Changes: []wire.StakeChange{}}
-	for change := range filter(c.View.StakeChanges(c.Query.Get("cursor")), reading{c}.seesChange) {
+	for change := range filter(c.View.StakeChanges(c.Query.Get("cursor")), visibleState{c}.seesChange) {
 		if len(list.Changes) == limit {
 			list.NextCursor = change.GetId()
 			break
@@ -81,7 +81,7 @@ func listStakeChanges(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(list), nil
 }
 
-func (r reading) seesChange(s *fsmpb.StakeChange) bool {
+func (r visibleState) seesChange(s *fsmpb.StakeChange) bool {
 	return r.seesAll() || r.key(s.GetOperation().GetPubkey()) != nil
 }
 

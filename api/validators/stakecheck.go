@@ -142,13 +142,13 @@ func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation, warns
 			if found.Decision != conditions.Warn {
 				return v, nil, fmt.Errorf("%w: key %s: %s", stake.ErrImpossible, sides[i].PublicKey, found.Text)
 			}
-			warnings = append(warnings, sideNames[role]+found.Text)
+			warnings = append(warnings, consolidationSides[role]+found.Text)
 		}
 	}
 	return sides[0], warnings, s.checkQueues(c, op)
 }
 
-var sideNames = map[conditions.Operation]string{conditions.Source: "source: ", conditions.Target: "target: "}
+var consolidationSides = map[conditions.Operation]string{conditions.Source: "source: ", conditions.Target: "target: "}
 
 func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) error {
 	if s.cfg.QueueObstacle == nil {
@@ -179,7 +179,7 @@ func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role c
 		// The contract keeps the fee of a request that the chain ignores, so a slow queue does not skip this check.
 		use = beacon.RequireQueue
 	}
-	all, err := s.lookUp(c, use, pubkey)
+	all, err := s.lookUpValidator(c, use, pubkey)
 	if err != nil {
 		return stake.Validator{}, beaconProblem(err)
 	}
@@ -198,7 +198,7 @@ func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role c
 	return v, nil
 }
 
-func (s *Service) lookUp(
+func (s *Service) lookUpValidator(
 	c *httpserver.Call, use beacon.QueueUse, pubkeys ...validator.PublicKey,
 ) (map[validator.PublicKey]*beacon.Validator, error) {
 	if s.cfg.Lookup == nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// beaconPatience limits a request to the beacon node whose failure is only a warning. Clients give up after 10 seconds.
-const beaconPatience = 6 * time.Second
+// beaconTimeout limits a request to the beacon node whose failure is only a warning. Clients give up after 10 seconds.
+const beaconTimeout = 6 * time.Second
 
 // addIncoming sets the stake that validators will get from the chain's queues and from the cluster's own unfinished changes.
 func (s *Service) addIncoming(c *httpserver.Call, facts []conditions.Facts) {
@@ -28,11 +28,11 @@ func (s *Service) addIncoming(c *httpserver.Call, facts []conditions.Facts) {
 	for i, f := range facts {
 		keys[i] = f.Key
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), beaconPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), beaconTimeout)
 	defer cancel()
 	queued, err := s.readIncoming(ctx, keys)
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("the beacon node did not answer within %s", beaconPatience)
+		err = fmt.Errorf("the beacon node did not answer within %s", beaconTimeout)
 	}
 	own := changesByReceiver(c.Node().View())
 	for i, f := range facts {

@@ -142,8 +142,8 @@ func (c Config) check() error {
 // Service has the handlers of validator keys.
 type Service struct {
 	cfg Config
-	// repeats rate-limits a pod's repeated requests for the keys that it already holds.
-	repeats *ratelimit.Buckets
+	// repeatLimit rate-limits a pod's repeated requests for the keys that it already holds.
+	repeatLimit *ratelimit.Buckets
 	// seedKey decrypts the seeds and keys that clients upload. Each process generates its own and never stores it.
 	seedKey       hpke.PrivateKey
 	seedRecipient wire.Recipient
@@ -167,6 +167,6 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create HPKE key: %w", err)
 	}
-	s := &Service{cfg: cfg, repeats: ratelimit.New(repeatsPerSecond, repeatsBurst), seedKey: key, seedRecipient: recipient}
+	s := &Service{cfg: cfg, repeatLimit: ratelimit.New(repeatsPerSecond, repeatsBurst), seedKey: key, seedRecipient: recipient}
 	return s, server.Registry.Register(&keyCollector{state: server.Node.View, pools: &s.poolCounts, shares: server.Shares})
 }

@@ -19,8 +19,8 @@ const (
 	// maxAddresses limits the answer for a pool in which each validator has its own withdrawal address.
 	maxAddresses = 20
 	// A scan of more than fewKeys keys is reused for reuse times as long as it took.
-	fewKeys = 5000
-	reuse   = 50
+	fewKeys     = 5000
+	reuseFactor = 50
 )
 
 // Counter scans the keys. The zero value is ready to use.
@@ -38,7 +38,7 @@ func (c *Counter) Of(view *fsm.View) (byPool map[uint32]wire.CredentialCounts) {
 	if began.Before(c.until) {
 		return c.byPool
 	}
-	tallies := make(map[uint32]*tally)
+	tallies := make(map[uint32]*credentialTally)
 	keys := 0
 	for k := range view.Keys(nil) {
 		keys++
@@ -47,7 +47,7 @@ func (c *Counter) Of(view *fsm.View) (byPool map[uint32]wire.CredentialCounts) {
 		}
 		pool := fsm.PoolID(k)
 		if tallies[pool] == nil {
-			tallies[pool] = &tally{byAddress: make(map[[20]byte]int64), byPrefix: make(map[byte]int64)}
+			tallies[pool] = &credentialTally{byAddress: make(map[[20]byte]int64), byPrefix: make(map[byte]int64)}
 		}
 		tallies[pool].add(view.CurrentCredentials(k))
 	}
@@ -56,7 +56,7 @@ func (c *Counter) Of(view *fsm.View) (byPool map[uint32]wire.CredentialCounts) {
 		c.byPool[pool] = t.counts()
 	}
 	if keys > fewKeys {
-		c.until = began.Add(reuse * time.Since(began))
+		c.until = began.Add(reuseFactor * time.Since(began))
 	}
 	return c.byPool
 }
@@ -67,13 +67,13 @@ func isInUse(k *fsmpb.Key) bool {
 	}, k.GetState())
 }
 
-type tally struct {
+type credentialTally struct {
 	unknown   int64
 	byPrefix  map[byte]int64
 	byAddress map[[20]byte]int64
 }
 
-func (t *tally) add(credentials []byte) {
+func (t *credentialTally) add(credentials []byte) {
 	if credentials == nil {
 		t.unknown++
 		return
@@ -84,7 +84,7 @@ func (t *tally) add(credentials []byte) {
 	}
 }
 
-func (t *tally) counts() wire.CredentialCounts {
+func (t *credentialTally) counts() wire.CredentialCounts {
 	counts := wire.CredentialCounts{Kinds: map[string]int64{}, Addresses: []wire.AddressCount{}}
 	for prefix, n := range t.byPrefix {
 		counts.Kinds[fmt.Sprintf("0x%02x", prefix)] = n

@@ -73,7 +73,7 @@ func (r *Record) Pass(causes ...Cause) {
 	}
 }
 
-// End ends failures because the node has found by itself that their causes have ended.
+// End ends failures because the node has detected that their causes have ended.
 func (r *Record) End(causes ...Cause) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

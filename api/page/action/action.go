@@ -61,7 +61,7 @@ type Danger struct {
 	Optional bool
 }
 
-const confirmed = "confirmed"
+const choiceConfirmed = "confirmed"
 
 var actions = map[string]struct {
 	open func(Request) (*Dialog, error)
@@ -71,15 +71,15 @@ var actions = map[string]struct {
 	// back is for dialogs that do not lead back to the page of their key or pod.
 	back string
 }{
-	"release":  {release, access.Changers, false, ""},
-	"withdraw": {withdraw, access.Changers, false, ""},
-	"retire":   {retire, access.Changers, true, ""},
-	"resume":   {resume, access.Changers, true, "/ui/deposits"},
-	"pause":    {pause, access.Changers, false, "/ui/overview"},
-	"unpause":  {unpause, access.Changers, false, "/ui/overview"},
-	"update":   {update, access.Changers, false, "/ui/clouds"},
-	"transfer": {transfer, access.Admins, true, "/ui/cluster"},
-	"restore":  {restore, access.Admins, true, "/ui/cluster"},
+	"release":  {releaseDialog, access.Changers, false, ""},
+	"withdraw": {withdrawDialog, access.Changers, false, ""},
+	"retire":   {retireDialog, access.Changers, true, ""},
+	"resume":   {resumeDialog, access.Changers, true, "/ui/deposits"},
+	"pause":    {pauseDialog, access.Changers, false, "/ui/overview"},
+	"unpause":  {unpauseDialog, access.Changers, false, "/ui/overview"},
+	"update":   {updateDialog, access.Changers, false, "/ui/clouds"},
+	"transfer": {transferDialog, access.Admins, true, "/ui/cluster"},
+	"restore":  {restoreDialog, access.Admins, true, "/ui/cluster"},
 }
 
 // Offered reports whether the page shows the action to the caller. That depends on the caller's role and limits.
@@ -112,7 +112,7 @@ func (d *Dialog) Submit(form url.Values) error {
 	if form.Get("seen") != d.Seen {
 		return problem.New(problem.WrongState, "nothing was done, because the state changed while the dialog was open: read it again")
 	}
-	dangerous := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == confirmed)
+	dangerous := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == choiceConfirmed)
 	if dangerous && strings.TrimSpace(form.Get("name")) != d.Danger.Name {
 		return problem.New(problem.InvalidField, "nothing was done: type %s to confirm", d.Danger.Name)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-func transfer(r Request) (*Dialog, error) {
+func transferDialog(r Request) (*Dialog, error) {
 	d := &Dialog{
 		Title: "Transfer leadership", Button: "Transfer leadership", Seen: r.Cluster.Leader,
 		Text: "Changes and signatures pause briefly. Pending deposits continue.",
@@ -39,14 +39,14 @@ func transfer(r Request) (*Dialog, error) {
 	return d, nil
 }
 
-func restore(r Request) (*Dialog, error) {
+func restoreDialog(r Request) (*Dialog, error) {
 	if !r.View.RestoreOpen() {
 		return nil, problem.New(problem.NotFound, "no restore waits for confirmation")
 	}
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
-	word := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
+	confirmation := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
 	payments := "It also pays deposits again."
-	if word.HoldDeposits {
+	if confirmation.HoldDeposits {
 		payments = "It pays nothing new until you also resume deposits."
 	}
 	for pool := range r.View.Pools() {
@@ -69,7 +69,7 @@ func restore(r Request) (*Dialog, error) {
 				"First stop the lost cluster and all other validators with keystores, permanently. Pods of shared pools keep running.",
 		},
 		run: func(url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/restore/confirm", word, nil)
+			return r.Invoke(http.MethodPost, "/v1/restore/confirm", confirmation, nil)
 		},
 	}
 	if r.Unused.Validators {

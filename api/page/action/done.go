@@ -23,9 +23,9 @@ var confirmations = map[string]struct{ text, unnamed string }{
 	"restore":    {"The restore %s was confirmed.", "of the backup"},
 }
 
-// objectName matches the objects that a message repeats. They arrive in the address, so a link could
+// objectNamePattern matches the objects that a message repeats. They arrive in the address, so a link could
 // otherwise make the page say any sentence.
-var objectName = regexp.MustCompile(`^(all|((key|pod|pool|number) )?[\w./-]{1,320}( in pool [\w.-]{1,64})?)$`)
+var objectNamePattern = regexp.MustCompile(`^(all|((key|pod|pool|number) )?[\w./-]{1,320}( in pool [\w.-]{1,64})?)$`)
 
 // Outcome returns what the submitted dialog has done, as the argument for [Done].
 func (d *Dialog) Outcome() string { return d.outcome + ":" + d.object }
@@ -37,7 +37,7 @@ func Done(outcome string) string {
 	switch target := fsm.ParseTarget(object); {
 	case !known:
 		return ""
-	case !objectName.MatchString(object):
+	case !objectNamePattern.MatchString(object):
 		object = c.unnamed
 	case (name == "pause" || name == "unpause") && target.GetScope() != fsmpb.PauseTarget_SCOPE_UNSPECIFIED:
 		object = targetTitle(target)

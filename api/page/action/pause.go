@@ -52,7 +52,7 @@ func targetTitle(t *fsmpb.PauseTarget) string {
 	}
 }
 
-func pause(r Request) (*Dialog, error) {
+func pauseDialog(r Request) (*Dialog, error) {
 	t, named, err := pauseTarget(r)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func pause(r Request) (*Dialog, error) {
 	}, nil
 }
 
-func unpause(r Request) (*Dialog, error) {
+func unpauseDialog(r Request) (*Dialog, error) {
 	t, named, err := pauseTarget(r)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-func release(r Request) (*Dialog, error) {
+func releaseDialog(r Request) (*Dialog, error) {
 	namespace, pod, _ := strings.Cut(r.Object, "/")
 	a := r.View.Allocation(namespace, pod)
 	if a == nil || !r.Caller.Sees(namespace, pod) {
@@ -42,11 +42,11 @@ func release(r Request) (*Dialog, error) {
 		d.Button = "Quarantine " + keys
 		d.Choices = []Choice{
 			{Value: "proof", Label: "Wait for proof that the pod has stopped", Text: "Until then the keys are quarantined. No risk of slashing."},
-			{Value: confirmed, Label: "Free the keys without proof", Text: "You confirm that the pod is stopped permanently."},
+			{Value: choiceConfirmed, Label: "Free the keys without proof", Text: "You confirm that the pod is stopped permanently."},
 		}
 	}
 	d.run = func(form url.Values) error {
-		stopped := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == confirmed)
+		stopped := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == choiceConfirmed)
 		if d.Danger != nil && !stopped {
 			d.outcome = "quarantine"
 		}
@@ -55,7 +55,7 @@ func release(r Request) (*Dialog, error) {
 	return d, nil
 }
 
-func withdraw(r Request) (*Dialog, error) {
+func withdrawDialog(r Request) (*Dialog, error) {
 	namespace, pod, _ := strings.Cut(r.Object, "/")
 	q := r.View.Request(namespace, pod)
 	if q == nil || !r.Caller.Sees(namespace, pod) {

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-func resume(r Request) (*Dialog, error) {
+func resumeDialog(r Request) (*Dialog, error) {
 	for a := range r.View.Accounts() {
 		address := httpserver.Hex(a.GetAddress())
 		stop := r.View.StopOf(a)

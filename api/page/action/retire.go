@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
-func retire(r Request) (*Dialog, error) {
+func retireDialog(r Request) (*Dialog, error) {
 	pubkey, err := hex.DecodeString(strings.TrimPrefix(r.Object, "0x"))
 	k := r.View.Key(pubkey)
 	if err != nil || k == nil {

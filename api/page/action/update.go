@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-func update(r Request) (*Dialog, error) {
+func updateDialog(r Request) (*Dialog, error) {
 	project, cloud, _ := strings.Cut(r.Object, "/")
 	path := "/v2/projects/" + url.PathEscape(project) + "/logical-clouds/" + url.PathEscape(cloud)
 	var status wire.LogicalCloudStatus
@@ -23,7 +23,7 @@ func update(r Request) (*Dialog, error) {
 		Text: "The cloud is applied to its clusters again. Denied and failed certificates are requested again.",
 	}
 	d.run = func(form url.Values) error {
-		if len(d.Choices) > 0 && form.Get("choice") != confirmed {
+		if len(d.Choices) > 0 && form.Get("choice") != choiceConfirmed {
 			return r.Invoke(http.MethodPost, path+"/update?keepNamespace=true", nil, nil)
 		}
 		return r.Invoke(http.MethodPost, path+"/update", nil, nil)
@@ -35,14 +35,14 @@ func update(r Request) (*Dialog, error) {
 		Title: "This also applies " + format.Plural(len(status.PendingChanges), "pending change"), Name: cloud, Button: d.Button,
 		Text: "Users can gain or lose access. The cloud's page lists the changes.",
 	}
-	if left := referencesLeft(status); len(left) > 0 {
+	if left := referencesBeingLeft(status); len(left) > 0 {
 		d.offerToKeep(r.View.Cloud(project, cloud), strings.Join(left, ", "))
 	}
 	return d, nil
 }
 
-// referencesLeft returns the cluster references whose present cluster the cloud leaves with its next update.
-func referencesLeft(status wire.LogicalCloudStatus) (names []string) {
+// referencesBeingLeft returns the cluster references whose present cluster the cloud leaves with its next update.
+func referencesBeingLeft(status wire.LogicalCloudStatus) (names []string) {
 	for _, change := range status.PendingChanges {
 		if change.Kind == "reference" && change.Change != "added" {
 			names = append(names, change.Name)
@@ -57,7 +57,7 @@ func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 	d.Choices = []Choice{
 		{Value: "keep", Label: "Keep namespace " + k.GetNamespace(), Text: "Users lose their access there. Workloads and volumes stay."},
 		{
-			Value: confirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
+			Value: choiceConfirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
 			Text: "Only if Keysteward created it, and the cloud does not have keepNamespace.",
 		},
 	}

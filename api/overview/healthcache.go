@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// reusePerKey is how much longer counted results are reused for each key in use beyond freeRows.
+	// reusePerKey is how much longer counted results are reused for each key in use beyond rowsWithoutReuse.
 	// With 100,000 keys that makes about ten seconds. Pauses and items do not wait for it.
 	reusePerKey = 100 * time.Microsecond
 	// unwatchedFactor is how much more rarely results are counted while no request needs them.
 	unwatchedFactor = 6
 )
 
-func (c *census) resultsLife() time.Duration {
+func (sc *stateScan) resultsLifetime() time.Duration {
 	keys := 0
-	for _, n := range c.namespaces {
+	for _, n := range sc.namespaces {
 		keys += n.served
 	}
-	return time.Duration(keys-freeRows) * reusePerKey
+	return time.Duration(keys-rowsWithoutReuse) * reusePerKey
 }
 
-// countedResults keeps the results of pods and pools in a large cluster. They are the same for all callers.
-type countedResults struct {
+// resultsCache keeps the results of pods and pools in a large cluster. They are the same for all callers.
+type resultsCache struct {
 	mu    sync.Mutex
 	since time.Time
-	byID  map[resultsID]results
+	byID  map[resultsID]keyResults
 }
 
 // resultsID changes when a pod is replaced or gets another number of keys. A pool has no pod.
@@ -43,13 +43,13 @@ type resultsID struct {
 }
 
 // resultsOfKeys sums up the keys, which all have one user.
-func (j *judge) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *user) results {
-	c := &j.service.counted
+func (e *healthEvaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *keyUser) keyResults {
+	c := &e.service.resultsCache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byID == nil || j.reuse <= 0 || j.at.Sub(c.since) >= j.reuse {
-		c.byID = make(map[resultsID]results)
-		c.since = j.at
+	if c.byID == nil || e.resultsReuse <= 0 || e.at.Sub(c.since) >= e.resultsReuse {
+		c.byID = make(map[resultsID]keyResults)
+		c.since = e.at
 	}
 	r, known := c.byID[id]
 	if known {
@@ -57,8 +57,8 @@ func (j *judge) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *user) resu
 	}
 	for pubkey := range keys {
 		// A key that a pod still holds in a shared pool counts for that pod.
-		if k := j.view.Key(pubkey); k != nil && (id.pod != "" || k.GetState() != held) {
-			r = r.plus(j.resultOf(k, u))
+		if k := e.view.Key(pubkey); k != nil && (id.pod != "" || k.GetState() != keyStateHeld) {
+			r = r.plus(e.resultOf(k, u))
 		}
 	}
 	c.byID[id] = r
@@ -69,10 +69,10 @@ func (j *judge) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *user) resu
 // resumed key gets as much time to attest as a new one.
 type recentPauses map[string]time.Time
 
-// of returns when one of the targets was last paused, or the zero time.
-func (p recentPauses) of(targets ...*fsmpb.PauseTarget) (last time.Time) {
+// lastPauseOf returns when one of the targets was last paused, or the zero time.
+func (p recentPauses) lastPauseOf(targets ...*fsmpb.PauseTarget) (last time.Time) {
 	for i := 0; len(p) > 0 && i < len(targets); i++ {
-		last = later(last, p[fsm.TargetName(targets[i])])
+		last = laterOf(last, p[fsm.TargetName(targets[i])])
 	}
 	return last
 }
@@ -93,9 +93,9 @@ func (p recentPauses) updated(view *fsm.View, now time.Time, epoch time.Duration
 // stateChanges remembers when this node saw pools and pods change their state. That dates the
 // states whose beginning is not recorded, such as working.
 type stateChanges struct {
-	mu    sync.Mutex
-	noted time.Time
-	last  map[objectID]stateChange
+	mu         sync.Mutex
+	recordedAt time.Time
+	last       map[objectID]stateChange
 }
 
 type objectID struct {
@@ -108,12 +108,12 @@ type stateChange struct {
 	since time.Time
 }
 
-// date fills in missing times. If the list is complete, it first notes the changes.
-func (c *stateChanges) date(list []wire.ObjectHealth, now time.Time, isComplete bool) {
+// fillInSince fills in missing times. If the list is complete, it first notes the changes.
+func (c *stateChanges) fillInSince(list []wire.ObjectHealth, now time.Time, isComplete bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if isComplete && !now.Before(c.noted) {
-		c.note(list, now)
+	if isComplete && !now.Before(c.recordedAt) {
+		c.record(list, now)
 	}
 	for i := range list {
 		o := &list[i]
@@ -124,10 +124,10 @@ func (c *stateChanges) date(list []wire.ObjectHealth, now time.Time, isComplete 
 	}
 }
 
-func (c *stateChanges) note(list []wire.ObjectHealth, now time.Time) {
+func (c *stateChanges) record(list []wire.ObjectHealth, now time.Time) {
 	before := c.last
 	c.last = make(map[objectID]stateChange, len(list))
-	c.noted = now
+	c.recordedAt = now
 	for _, o := range list {
 		id := objectID{o.Kind, o.Namespace, o.Name}
 		last, known := before[id]
@@ -143,10 +143,10 @@ func (c *stateChanges) note(list []wire.ObjectHealth, now time.Time) {
 }
 
 // watchHealth notices changes between requests.
-func (s *Service) watchHealth(last *snapshot) {
-	s.changes.mu.Lock()
-	isDue := last.at.Sub(s.changes.noted) >= unwatchedFactor*last.reuse
-	s.changes.mu.Unlock()
+func (s *Service) watchHealth(last *fullOverview) {
+	s.healthChanges.mu.Lock()
+	isDue := last.at.Sub(s.healthChanges.recordedAt) >= unwatchedFactor*last.resultsReuse
+	s.healthChanges.mu.Unlock()
 	if isDue && !last.unused.Validators {
 		s.Health(access.Caller{Role: access.RoleViewer}, Filter{})
 	}

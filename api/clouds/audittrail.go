@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// addressMemory is how long an audit record ties an address to a subject. Addresses pass to other people.
-const addressMemory = access.AddressMemory
+// addressRetention is how long an audit record ties an address to a subject. Addresses pass to other people.
+const addressRetention = access.AddressMemory
 
 func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
 
@@ -24,15 +24,15 @@ func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixM
 func recordedSubjects(v *fsm.View, email string) (subjects []string) {
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
-		if subject != "" && sameAddress(email, a.GetCaller().GetName()) && ageOf(a) < addressMemory {
+		if subject != "" && sameAddress(email, a.GetCaller().GetName()) && ageOf(a) < addressRetention {
 			subjects = withSubject(subjects, subject)
 		}
 	}
 	return subjects
 }
 
-// traces is what the audit log says about a suspended person.
-type traces struct {
+// auditTrail is what the audit log says about a suspended person.
+type auditTrail struct {
 	// names are all that she had as a caller, in lower case.
 	names     map[string]bool
 	downloads []wire.PersonDownloads
@@ -40,13 +40,13 @@ type traces struct {
 	renamed, keepsRole map[string]bool
 }
 
-func findTraces(v *fsm.View, p wire.Person, subjects []string) *traces {
-	t := &traces{names: make(map[string]bool), renamed: make(map[string]bool), keepsRole: make(map[string]bool)}
+func findAuditTrail(v *fsm.View, p wire.Person, subjects []string) *auditTrail {
+	t := &auditTrail{names: make(map[string]bool), renamed: make(map[string]bool), keepsRole: make(map[string]bool)}
 	t.names[strings.ToLower(cmp.Or(p.Email, p.Subject))] = true
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
-		isHers := subject != "" && (subject == p.Subject || slices.Contains(subjects, subject))
-		if !isHers {
+		isSamePerson := subject != "" && (subject == p.Subject || slices.Contains(subjects, subject))
+		if !isSamePerson {
 			continue
 		}
 		name := a.GetCaller().GetName()
@@ -65,9 +65,9 @@ func findTraces(v *fsm.View, p wire.Person, subjects []string) *traces {
 	return t
 }
 
-func (t *traces) isNamed(name string) bool { return t.names[strings.ToLower(name)] }
+func (t *auditTrail) isNamed(name string) bool { return t.names[strings.ToLower(name)] }
 
-func (t *traces) addDownloads(d wire.PersonDownloads) {
+func (t *auditTrail) addDownloads(d wire.PersonDownloads) {
 	if !slices.Contains(t.downloads, d) {
 		t.downloads = append(t.downloads, d)
 	}
@@ -75,7 +75,7 @@ func (t *traces) addDownloads(d wire.PersonDownloads) {
 
 // tokens returns the access tokens that have one of her names, or that a caller with such a name has created. A token
 // can create tokens, so its name counts too.
-func (t *traces) tokens(v *fsm.View) (list []wire.PersonToken) {
+func (t *auditTrail) tokens(v *fsm.View) (list []wire.PersonToken) {
 	created := make(map[string][]string)
 	for token := range v.Tokens("") {
 		creator := strings.ToLower(token.GetCreatedBy())

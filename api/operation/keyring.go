@@ -17,20 +17,20 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// sealTimeout limits a change of the keyring, which can involve calls to a remote service that holds a key-encryption key.
-const sealTimeout = 30 * time.Second
+// keyringTimeout limits a change of the keyring, which can involve calls to a remote service that holds a key-encryption key.
+const keyringTimeout = 30 * time.Second
 
-// getSeal returns the keyring in this node's state.
-func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
+// getKeyring returns the keyring in this node's state.
+func (s *Service) getKeyring(c *httpserver.Call) (httpserver.Answer, error) {
 	view := c.View
 	reason, isSealed := s.server.Sealed()
-	st := view.Meta().GetSeal()
+	status := view.Meta().GetSeal()
 	w := wire.Seal{
 		Node: c.Node().Status().NodeID, Sealed: isSealed, Reason: reason,
-		Revision: httpserver.Int(st.GetRevision()), CurrentTerm: int64(st.GetCurrentVersion()),
-		Keys: sealKeys(view), Terms: make([]wire.SealTerm, 0, len(st.GetVersions())),
+		Revision: httpserver.Int(status.GetRevision()), CurrentTerm: int64(status.GetCurrentVersion()),
+		Keys: listKEKs(view), Terms: make([]wire.SealTerm, 0, len(status.GetVersions())),
 	}
-	if wall := st.GetSinceWallMs(); wall != 0 {
+	if wall := status.GetSinceWallMs(); wall != 0 {
 		w.Since = time.UnixMilli(wall).UTC()
 	}
 	seed := view.Secret(fsm.SecretSeed).GetSealed()
@@ -38,7 +38,7 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	for k := range view.EncryptedBelow(math.MaxUint32) {
 		imported[fsm.DataKeyVersion(k.GetSealed())]++
 	}
-	for _, t := range st.GetVersions() {
+	for _, t := range status.GetVersions() {
 		w.Terms = append(w.Terms, wire.SealTerm{
 			Term: int64(t.GetVersion()), Records: httpserver.Int(t.GetRecords()), Uses: httpserver.Int(t.GetUses()),
 			Seed: seed != nil && fsm.DataKeyVersion(seed) == t.GetVersion(), ImportedKeys: imported[t.GetVersion()],
@@ -47,8 +47,8 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// sealKeys lists the key-encryption keys that wrap the root key, and also any others that members are configured with.
-func sealKeys(view *fsm.View) []wire.SealKey {
+// listKEKs lists the key-encryption keys that wrap the root key, and also any others that members are configured with.
+func listKEKs(view *fsm.View) []wire.SealKey {
 	byID := make(map[string]*wire.SealKey)
 	get := func(id string) *wire.SealKey {
 		if byID[id] == nil {
@@ -79,13 +79,13 @@ func sealKeys(view *fsm.View) []wire.SealKey {
 	return list
 }
 
-// verifySeal tests the key-encryption keys of this node.
-func (s *Service) verifySeal(c *httpserver.Call) (httpserver.Answer, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), sealTimeout)
+// verifyKEKs tests the key-encryption keys of this node.
+func (s *Service) verifyKEKs(c *httpserver.Call) (httpserver.Answer, error) {
+	ctx, cancel := context.WithTimeout(c.Context(), keyringTimeout)
 	defer cancel()
 	results, err := s.cfg.Seal.Verify(ctx, c.View)
 	if err != nil {
-		return httpserver.Answer{}, sealProblem(err)
+		return httpserver.Answer{}, keyringProblem(err)
 	}
 	w := wire.SealVerification{Node: c.Node().Status().NodeID, Keys: make([]wire.SealVerified, len(results))}
 	for i, r := range results {
@@ -97,43 +97,43 @@ func (s *Service) verifySeal(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-func (s *Service) rotateSeal(c *httpserver.Call) (httpserver.Answer, error) {
-	return s.changeSeal(c, func(ctx context.Context, by seal.Requester) error { return s.cfg.Seal.Rotate(ctx, c.Node(), by) })
+func (s *Service) rotateDataKey(c *httpserver.Call) (httpserver.Answer, error) {
+	return s.changeKeyring(c, func(ctx context.Context, by seal.Requester) error { return s.cfg.Seal.Rotate(ctx, c.Node(), by) })
 }
 
-func (s *Service) addSealKey(c *httpserver.Call, body wire.SealKeyID) (httpserver.Answer, error) {
+func (s *Service) addKEK(c *httpserver.Call, body wire.SealKeyID) (httpserver.Answer, error) {
 	if body.ID == "" {
 		return httpserver.Answer{}, problem.BadField("id", "required")
 	}
-	return s.changeSeal(c, func(ctx context.Context, by seal.Requester) error {
+	return s.changeKeyring(c, func(ctx context.Context, by seal.Requester) error {
 		return s.cfg.Seal.Add(ctx, c.Node(), by, body.ID, body.Force)
 	})
 }
 
-func (s *Service) removeSealKey(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) removeKEK(c *httpserver.Call) (httpserver.Answer, error) {
 	force, err := c.Flag("force")
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	return s.changeSeal(c, func(ctx context.Context, by seal.Requester) error {
+	return s.changeKeyring(c, func(ctx context.Context, by seal.Requester) error {
 		return s.cfg.Seal.Remove(ctx, c.Node(), by, c.Param("id"), force)
 	})
 }
 
-func (s *Service) changeSeal(c *httpserver.Call, change func(context.Context, seal.Requester) error) (httpserver.Answer, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), sealTimeout)
+func (s *Service) changeKeyring(c *httpserver.Call, change func(context.Context, seal.Requester) error) (httpserver.Answer, error) {
+	ctx, cancel := context.WithTimeout(c.Context(), keyringTimeout)
 	defer cancel()
 	if err := change(ctx, seal.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}); err != nil {
 		// Log the failure here, because a change that the keyring rejects leaves no audit record.
 		c.Log().Warn("keyring change failed", "reason", err)
-		return httpserver.Answer{}, sealProblem(err)
+		return httpserver.Answer{}, keyringProblem(err)
 	}
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }
 
-// sealProblem converts errors of the keyring to problems. The error texts are safe to send to the caller, because they
+// keyringProblem converts errors of the keyring to problems. The error texts are safe to send to the caller, because they
 // mention keys and members but contain no secrets.
-func sealProblem(err error) error {
+func keyringProblem(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnknownKey):
 		return problem.New(problem.NotFound, "%v", err)

@@ -11,10 +11,10 @@ import (
 
 const keepNamespaceParam = "keepNamespace"
 
-// act returns the handler of an action on a logical cloud. The leader's controller applies the action to the clusters.
-func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
+// actionHandler returns the handler of an action on a logical cloud. The leader's controller applies the action to the clusters.
+func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
-		names, err := pathNames(c, ofCloud...)
+		names, err := pathNames(c, cloudParams...)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -22,7 +22,7 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		idle, err := cloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(nothingToDo[action], cloudState(k)) })
+		idle, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(noOpStates[action], cloudState(k)) })
 		if err == nil && idle == nil {
 			_, err = c.Propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
 				Project: names[0], Cloud: names[1], Action: action, KeepNamespace: keep, Key: s.secrets.NextKey(names[0], names[1], action),
@@ -39,16 +39,16 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	}
 }
 
-// nothingToDo lists, for each action, the cloud states in which the action succeeds but does nothing. This matches the
+// noOpStates lists, for each action, the cloud states in which the action succeeds but does nothing. This matches the
 // behavior of EMCO.
-var nothingToDo = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
+var noOpStates = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: {wire.CloudStateCreated},
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// cloudIf returns the cloud named in the request path if holds is true for that cloud, and nil otherwise. A former leader may
-// have outdated state, so cloudIf confirms this node's leadership and calls holds again before it returns a cloud.
-func cloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
+// findCloudIf returns the cloud named in the request path if holds is true for that cloud, and nil otherwise. A former leader may
+// have outdated state, so findCloudIf confirms this node's leadership and calls holds again before it returns a cloud.
+func findCloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
 		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {
 			return k

@@ -15,44 +15,44 @@ import (
 )
 
 const (
-	// censusLife is how long the result of a state scan (a census) is reused while the state does not change. An attention
-	// item that is triggered only by the passage of time can therefore appear up to censusLife late.
-	censusLife = 10 * time.Second
+	// scanLifetime is how long the result of a state scan is reused while the state does not change. An attention
+	// item that is triggered only by the passage of time can therefore appear up to scanLifetime late.
+	scanLifetime = 10 * time.Second
 	// Scanning a large state is expensive, so its result is reused for a minimum time even if the state changes. That time
-	// grows with the number of scanned records (rows). The first freeRows records add nothing, and each further record adds
+	// grows with the number of scanned records (rows). The first rowsWithoutReuse records add nothing, and each further record adds
 	// reusePerRow. This bounds the share of CPU time that scans take. Each attention item that the scan finds counts as
 	// rowsPerItem records.
-	freeRows    = 5000
-	reusePerRow = 20 * time.Microsecond
-	rowsPerItem = 10
+	rowsWithoutReuse = 5000
+	reusePerRow      = 20 * time.Microsecond
+	rowsPerItem      = 10
 )
 
-// census is the result of one scan of the state: counts and attention items. The scan covers pods, pending deposits and
+// stateScan is the result of one scan of the state: counts and attention items. The scan covers pods, pending deposits and
 // logical clouds, but not all keys.
-type census struct {
-	taken      time.Time
-	index      uint64
-	rows       int
-	namespaces map[string]*namespaceCounts
-	byKeys     []*namespaceCounts
-	projects   map[string]*wire.CloudFigures
-	found      []item // found lists the attention items that the scan found, oldest first.
-	// unconfirmed counts the keys from outside the cluster (imported or adopted) that still wait for an operator to confirm
+type stateScan struct {
+	scannedAt         time.Time
+	appliedIndex      uint64
+	rows              int
+	namespaces        map[string]*namespaceCounts
+	largestNamespaces []*namespaceCounts
+	projects          map[string]*wire.CloudFigures
+	scanItems         []item // scanItems lists the attention items that the scan found, oldest first.
+	// unconfirmedKeys counts the keys from outside the cluster (imported or adopted) that still wait for an operator to confirm
 	// that no other validator uses them.
-	unconfirmed int
-	// atGenesis counts those of them that were found in the genesis state.
-	atGenesis int
-	// unchecked counts the confirmed keys that wait until the chain shows them to be inactive.
-	unchecked int
-	// unplaced counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
+	unconfirmedKeys int
+	// genesisKeys counts those of them that were found in the genesis state.
+	genesisKeys int
+	// uncheckedKeys counts the confirmed keys that wait until the chain shows them to be inactive.
+	uncheckedKeys int
+	// keysWithoutPool counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
 	// seed and its deposit was found on the chain.
-	unplaced int
-	// returned lists the keys that were retired while they waited for another party's deposit, and then got that deposit
+	keysWithoutPool int
+	// paidAfterRetirement lists the keys that were retired while they waited for another party's deposit, and then got that deposit
 	// anyway.
-	returned []*fsmpb.Key
-	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
+	paidAfterRetirement []*fsmpb.Key
+	// signedInQuarantine lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
 	// client was stopped.
-	contradicted map[uint32][]*fsmpb.Key
+	signedInQuarantine map[uint32][]*fsmpb.Key
 	// inKeystores counts the keys that pods hold as keystores, by the name of their pool.
 	inKeystores map[string]int
 	sourceWait  sourceWait
@@ -68,16 +68,16 @@ type namespaceCounts struct {
 	deposits [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
 }
 
-const held = fsmpb.KeyState_KEY_STATE_HELD
+const keyStateHeld = fsmpb.KeyState_KEY_STATE_HELD
 
-func (c *census) outdated(view *fsm.View, now time.Time) bool {
-	age := now.Sub(c.taken)
-	return age >= time.Duration(c.rows-freeRows)*reusePerRow && (age >= censusLife || view.Meta().GetAppliedIndex() != c.index)
+func (sc *stateScan) isOutdated(view *fsm.View, now time.Time) bool {
+	age := now.Sub(sc.scannedAt)
+	return age >= time.Duration(sc.rows-rowsWithoutReuse)*reusePerRow && (age >= scanLifetime || view.Meta().GetAppliedIndex() != sc.appliedIndex)
 }
 
-func takeCensus(view *fsm.View, all *shares.Shares, chain beacon.Finality, now time.Time) *census {
-	c := &census{
-		taken: now, index: view.Meta().GetAppliedIndex(), contradicted: make(map[uint32][]*fsmpb.Key),
+func scanState(view *fsm.View, all *shares.Shares, chain beacon.Finality, now time.Time) *stateScan {
+	c := &stateScan{
+		scannedAt: now, appliedIndex: view.Meta().GetAppliedIndex(), signedInQuarantine: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
 		inKeystores: make(map[string]int),
 	}
@@ -89,64 +89,64 @@ func takeCensus(view *fsm.View, all *shares.Shares, chain beacon.Finality, now t
 	c.countWaitingKeys(view, all, chain)
 	c.checkKubernetesClusters(view)
 	c.checkIdentities(view)
-	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
+	c.largestNamespaces = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
 		return cmp.Or(cmp.Compare(b.served, a.served), cmp.Compare(a.name, b.name))
 	})
-	slices.SortStableFunc(c.found, func(a, b item) int { return a.since.Compare(b.since) })
-	c.rows += rowsPerItem * len(c.found)
+	slices.SortStableFunc(c.scanItems, func(a, b item) int { return a.since.Compare(b.since) })
+	c.rows += rowsPerItem * len(c.scanItems)
 	return c
 }
 
-func (c *census) namespace(name string) *namespaceCounts {
-	c.rows++
-	n := c.namespaces[name]
+func (sc *stateScan) countsOfNamespace(name string) *namespaceCounts {
+	sc.rows++
+	n := sc.namespaces[name]
 	if n == nil {
 		n = &namespaceCounts{name: name}
-		c.namespaces[name] = n
+		sc.namespaces[name] = n
 	}
 	return n
 }
 
-// lasted reports whether at least d passed between wallMs, in Unix milliseconds, and the time of the census.
-func (c *census) lasted(wallMs int64, d time.Duration) bool {
-	return c.taken.Sub(time.UnixMilli(wallMs)) >= d
+// hasLasted reports whether at least d passed between wallMs, in Unix milliseconds, and the time of the scan.
+func (sc *stateScan) hasLasted(wallMs int64, d time.Duration) bool {
+	return sc.scannedAt.Sub(time.UnixMilli(wallMs)) >= d
 }
 
-func (c *census) countAllocations(view *fsm.View) {
+func (sc *stateScan) countAllocations(view *fsm.View) {
 	// While a restore is unconfirmed, one attention item covers all pods. Individual pods then get no quarantine items.
 	restoring := view.RestoreOpen()
 	for a := range view.Allocations() {
-		n := c.namespace(a.GetPod().GetNamespace())
+		n := sc.countsOfNamespace(a.GetPod().GetNamespace())
 		state := fsmpb.KeyState_KEY_STATE_RESTING
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
-			state = held
+			state = keyStateHeld
 			n.pods++
 			n.served += len(a.GetKeys())
 		}
 		n.keys[state] += uint64(len(a.GetKeys()))
 		if hasKeystores(a) {
-			c.inKeystores[view.PoolName(a.GetPool())] += len(a.GetKeys())
+			sc.inKeystores[view.PoolName(a.GetPool())] += len(a.GetKeys())
 		}
 		if !restoring {
-			c.checkQuarantine(a)
+			sc.checkQuarantine(a)
 		}
 	}
 }
 
-func (c *census) countShares(view *fsm.View, all *shares.Shares) {
+func (sc *stateScan) countShares(view *fsm.View, all *shares.Shares) {
 	for m := range view.AllPoolPods() {
-		c.namespace(m.GetPod().GetNamespace()).pods++
+		sc.countsOfNamespace(m.GetPod().GetNamespace()).pods++
 	}
 	for name, keys := range all.SharedByNamespace(view) {
-		c.namespace(name).served += keys
+		sc.countsOfNamespace(name).served += keys
 	}
 }
 
-func (c *census) countRequests(view *fsm.View) {
+func (sc *stateScan) countRequests(view *fsm.View) {
 	for r := range view.Requests() {
-		n := c.namespace(r.GetPod().GetNamespace())
+		n := sc.countsOfNamespace(r.GetPod().GetNamespace())
 		n.waitingPods++
-		c.rows += 2 * len(r.GetReserved())
+		sc.rows += 2 * len(r.GetReserved())
 		for _, pubkey := range r.GetReserved() {
 			state := view.Key(pubkey).GetState()
 			n.keys[state]++
@@ -156,31 +156,31 @@ func (c *census) countRequests(view *fsm.View) {
 				}
 			}
 		}
-		c.checkRequest(r)
+		sc.checkRequest(r)
 	}
 }
 
-func (c *census) countUnconfirmedKeys(view *fsm.View) {
+func (sc *stateScan) countUnconfirmedKeys(view *fsm.View) {
 	for k := range view.QuarantinedWithoutPod() {
-		c.rows++
+		sc.rows++
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
-			c.unconfirmed++
+			sc.unconfirmedKeys++
 			if s := k.GetAdopted(); s != nil && s.GetBlockNumber() == 0 {
-				c.atGenesis++
+				sc.genesisKeys++
 			}
 			if k.GetReturned() && fsm.IsOfferedIndex(k) {
-				c.returned = append(c.returned, k)
+				sc.paidAfterRetirement = append(sc.paidAfterRetirement, k)
 			}
 		}
 		if fsm.IsContradicted(k) {
-			c.contradicted[fsm.PoolID(k)] = append(c.contradicted[fsm.PoolID(k)], k)
+			sc.signedInQuarantine[fsm.PoolID(k)] = append(sc.signedInQuarantine[fsm.PoolID(k)], k)
 		} else if fsm.WaitsForChain(k) {
-			c.unchecked++
+			sc.uncheckedKeys++
 		}
 	}
 	for range view.UnplacedKeys() {
-		c.rows++
-		c.unplaced++
+		sc.rows++
+		sc.keysWithoutPool++
 	}
 }
 
@@ -194,22 +194,22 @@ var cloudStates = map[fsmpb.CloudState]wire.CloudState{
 	fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:   wire.CloudStateTerminateFailed,
 }
 
-func (c *census) countClouds(view *fsm.View) {
+func (sc *stateScan) countClouds(view *fsm.View) {
 	for k := range view.AllClouds() {
-		p := c.projects[k.GetProject()]
+		p := sc.projects[k.GetProject()]
 		if p == nil {
 			p = &wire.CloudFigures{Counts: make(map[string]int64)}
-			c.projects[k.GetProject()] = p
+			sc.projects[k.GetProject()] = p
 		}
 		p.Counts[string(cloudStates[k.GetState()])]++
-		c.rows++
+		sc.rows++
 		for row := range view.Certificates(k.GetProject(), k.GetMetadata().GetName()) {
-			c.rows++
+			sc.rows++
 			if row.GetRemoving() {
 				continue
 			}
 			p.Kubeconfigs++
-			if clouds.IsReady(view, row, c.taken) {
+			if clouds.IsReady(view, row, sc.scannedAt) {
 				p.Ready++
 			}
 		}

@@ -34,8 +34,8 @@ type Row struct {
 // and a page never ends within one.
 func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefore uint64) {
 	history := headOf(view).history
-	var open *fold
-	for r := range selected(view, caller, f) {
+	var open *rowBuilder
+	for r := range selectRecords(view, caller, f) {
 		kind := r.kind()
 		if open != nil && open.kind != kind {
 			rows = append(rows, open.finish())
@@ -45,7 +45,7 @@ func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefo
 			return rows, r.GetSeq() + 1
 		}
 		if open == nil {
-			open = &fold{kind: kind, steps: map[auditaction.Action]int{}, objects: map[string]bool{}}
+			open = &rowBuilder{kind: kind, steps: map[auditaction.Action]int{}, objects: map[string]bool{}}
 		}
 		open.add(view, history, r)
 	}
@@ -55,14 +55,14 @@ func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefo
 	return rows, 0
 }
 
-// kind is equal for the records that can share a row. Trouble never shares one with progress.
-type kind struct{ sentence, pool, refusal string }
+// rowKind is equal for the records that can share a row. Trouble never shares one with progress.
+type rowKind struct{ sentence, pool, refusal string }
 
-var depositKind = kind{sentence: "the steps of deposits"}
+var depositRowKind = rowKind{sentence: "the steps of deposits"}
 
 type depositStep struct {
 	action auditaction.Action
-	word   string
+	label  string
 }
 
 var depositSteps = []depositStep{
@@ -72,11 +72,11 @@ var depositSteps = []depositStep{
 	{auditaction.DepositFinal, "finalized"},
 }
 
-func (r record) kind() kind {
+func (r record) kind() rowKind {
 	action := r.action()
-	k := kind{sentence: r.sentence(), refusal: refusalOf(r.Audit)}
+	k := rowKind{sentence: r.sentence(), refusal: refusalOf(r.Audit)}
 	if k.refusal == "" && slices.ContainsFunc(depositSteps, func(s depositStep) bool { return s.action == action }) {
-		return depositKind
+		return depositRowKind
 	}
 	if strings.Contains(k.sentence, markPool) {
 		k.pool = r.pool()
@@ -103,35 +103,35 @@ var pluralHeadings = map[string]string{
 	sentences[auditaction.AllocationGrant]:   "%d pods got keys",
 }
 
-// fold collects a row, from its newest record to its oldest.
-type fold struct {
+// rowBuilder collects a row, from its newest record to its oldest.
+type rowBuilder struct {
 	row  Row
-	kind kind
+	kind rowKind
 	// steps counts the deposits that took each step.
 	steps map[auditaction.Action]int
 	// objects has each object of the row, and whether its newest record says that it attests.
 	objects map[string]bool
 }
 
-func (f *fold) add(view *fsm.View, history string, r record) {
-	f.row.Count++
-	f.row.First = r.GetSeq()
-	if len(f.row.Events) < maxRowEvents {
-		f.row.Events = append(f.row.Events, eventOf(view, history, r.Audit, r.hidden))
+func (b *rowBuilder) add(view *fsm.View, history string, r record) {
+	b.row.Count++
+	b.row.First = r.GetSeq()
+	if len(b.row.Events) < maxRowEvents {
+		b.row.Events = append(b.row.Events, eventOf(view, history, r.Audit, r.detailHidden))
 	}
-	f.row.By = cmp.Or(f.row.By, f.row.Events[0].By)
-	if !r.hidden && authorOf(view, r.Audit) != f.row.By {
-		f.row.By = "several"
+	b.row.By = cmp.Or(b.row.By, b.row.Events[0].By)
+	if !r.detailHidden && authorOf(view, r.Audit) != b.row.By {
+		b.row.By = "several"
 	}
-	if f.kind == depositKind {
-		f.steps[r.action()] += r.deposits()
-	} else if _, seen := f.objects[r.GetObject()]; !seen {
-		f.objects[r.GetObject()] = r.sentence() == podAttests
+	if b.kind == depositRowKind {
+		b.steps[r.action()] += r.depositCount()
+	} else if _, seen := b.objects[r.GetObject()]; !seen {
+		b.objects[r.GetObject()] = r.sentence() == podAttests
 	}
 }
 
-// deposits returns how many deposits took the record's step. A record without an object is of a batch.
-func (r record) deposits() int {
+// depositCount returns how many deposits took the record's step. A record without an object is of a batch.
+func (r record) depositCount() int {
 	number, _, _ := strings.Cut(r.detail(), " ")
 	if r.GetObject() != "" {
 		return 1
@@ -140,37 +140,37 @@ func (r record) deposits() int {
 	return n
 }
 
-func (f *fold) finish() Row {
-	f.row.Heading = f.heading()
-	return f.row
+func (b *rowBuilder) finish() Row {
+	b.row.Heading = b.heading()
+	return b.row
 }
 
-func (f *fold) heading() string {
-	newest := f.row.Events[0].Summary
-	switch plural := pluralHeadings[f.kind.sentence]; {
-	case f.row.Count == 1:
+func (b *rowBuilder) heading() string {
+	newest := b.row.Events[0].Summary
+	switch plural := pluralHeadings[b.kind.sentence]; {
+	case b.row.Count == 1:
 		return newest
-	case f.kind == depositKind:
-		return f.depositHeading()
-	case f.kind.sentence == podAttests && len(f.objects) == 1:
+	case b.kind == depositRowKind:
+		return b.depositHeading()
+	case b.kind.sentence == podAttests && len(b.objects) == 1:
 		return newest
-	case f.kind.sentence == podAttests:
-		return f.podHeading()
-	case plural != "" && len(f.objects) > 1:
-		return fmt.Sprintf(plural, len(f.objects))
+	case b.kind.sentence == podAttests:
+		return b.podHeading()
+	case plural != "" && len(b.objects) > 1:
+		return fmt.Sprintf(plural, len(b.objects))
 	default:
-		return fmt.Sprintf("%s, and %d more like this", newest, f.row.Count-1)
+		return fmt.Sprintf("%s, and %d more like this", newest, b.row.Count-1)
 	}
 }
 
-func (f *fold) depositHeading() string {
+func (b *rowBuilder) depositHeading() string {
 	var words, counted []string
 	var counts []int
 	for _, step := range depositSteps {
-		if n := f.steps[step.action]; n > 0 {
-			words = append(words, step.word)
+		if n := b.steps[step.action]; n > 0 {
+			words = append(words, step.label)
 			counts = append(counts, n)
-			counted = append(counted, fmt.Sprintf("%d %s", n, step.word))
+			counted = append(counted, fmt.Sprintf("%d %s", n, step.label))
 		}
 	}
 	if len(slices.Compact(counts)) != 1 {
@@ -184,18 +184,18 @@ func (f *fold) depositHeading() string {
 	return fmt.Sprintf("%d deposits were %s", counts[0], steps)
 }
 
-func (f *fold) podHeading() string {
+func (b *rowBuilder) podHeading() string {
 	attesting := 0
-	for _, attests := range f.objects {
+	for _, attests := range b.objects {
 		if attests {
 			attesting++
 		}
 	}
-	ready := len(f.objects) - attesting
+	ready := len(b.objects) - attesting
 	if attesting == 0 {
-		return format.Plural(ready, "pod") + " became ready in " + f.kind.pool
+		return format.Plural(ready, "pod") + " became ready in " + b.kind.pool
 	}
-	heading := format.Plural(attesting, "pod") + " began to attest for " + f.kind.pool
+	heading := format.Plural(attesting, "pod") + " began to attest for " + b.kind.pool
 	if ready > 0 {
 		heading += fmt.Sprintf(", and %d more became ready", ready)
 	}
