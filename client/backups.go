@@ -170,7 +170,8 @@ func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bo
 // ConfirmRestoreWith confirms a restore, so that the cluster resumes operation. Unlike [Client.ConfirmRestore], it lets the
 // caller set every field, for example to skip the check on the beacon chain.
 func (c *Client) ConfirmRestoreWith(ctx context.Context, confirmation wire.RestoreWord) error {
-	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathRestore + "/confirm", json: confirmation}); err != nil {
+	q := call{method: http.MethodPost, path: pathRestore + "/confirm", json: confirmation}
+	if _, err := c.do(ctx, q); err != nil {
 		return fmt.Errorf("confirm restore %d: %w", confirmation.Number, err)
 	}
 	return nil

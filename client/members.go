@@ -58,7 +58,8 @@ func (c *Client) RemoveMember(ctx context.Context, id string, force bool) error 
 
 // PromoteMember makes the non-voting member with this ID a voter, if it has caught up.
 func (c *Client) PromoteMember(ctx context.Context, id string) error {
-	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathMembers + "/" + url.PathEscape(id) + "/promote"}); err != nil {
+	q := call{method: http.MethodPost, path: pathMembers + "/" + url.PathEscape(id) + "/promote"}
+	if _, err := c.do(ctx, q); err != nil {
 		return fmt.Errorf("promote %s: %w", id, err)
 	}
 	return nil

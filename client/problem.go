@@ -107,7 +107,8 @@ var keystewardProblemType = regexp.MustCompile(`^[a-z0-9-]+$`)
 // isFromKeysteward distinguishes Keysteward's problem from a gateway's. A node names no cluster before it has joined
 // one, but every problem has the status and the request's ID.
 func (p *Problem) isFromKeysteward(r reply) bool {
-	return keystewardProblemType.MatchString(p.Type) && (r.cluster() != "" || (p.Status == r.status && p.RequestID != ""))
+	hasStatusAndID := p.Status == r.status && p.RequestID != ""
+	return keystewardProblemType.MatchString(p.Type) && (r.cluster() != "" || hasStatusAndID)
 }
 
 // isFromGateway reports whether another program has answered a call with an error. Only Keysteward

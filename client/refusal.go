@@ -90,7 +90,8 @@ func (c *Client) rankRefusal(f refusal) refusalRank {
 func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	status := f.problem.Status
 	isRead := q.method == http.MethodGet
-	unknownOrForbidden := status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusForbidden
+	unknown := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
+	unknownOrForbidden := unknown || status == http.StatusForbidden
 	switch w := c.rankRefusal(f); {
 	case isTemporary(status), q.retriesAfterGatewayError(f.problem):
 		return false
@@ -142,7 +143,10 @@ func (c *Client) finalRefusal(t *callState) (best refusal, isFinal bool) {
 	}
 	left := t.serversToAsk(c.candidates())
 	w := c.rankRefusal(best)
-	isFinal = c.allServersRefused(t) || w == ofOwnCluster || (w != ofForeignCluster && !c.anyInOtherCluster(left, best.reply.cluster()))
+	isFinal = c.allServersRefused(t) || w == ofOwnCluster
+	if !isFinal && w != ofForeignCluster {
+		isFinal = !c.anyInOtherCluster(left, best.reply.cluster())
+	}
 	if isFinal && same && len(t.refusals) > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()

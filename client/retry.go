@@ -192,7 +192,10 @@ func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, e
 
 // endedByTimeout reports whether an attempt failed only because the caller's deadline passed.
 func endedByTimeout(ctx context.Context, err error) bool {
-	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return false
+	}
+	return errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))
 }
 
 // keepReason preserves a useful error when the caller's deadline ends an attempt that has only just started. That timeout says
@@ -277,7 +280,9 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 	if !t.call.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
 		return t.timeoutError(nil)
 	}
-	if deadline, ok := c.retryDeadline(ctx, t); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.call.retryForever {
+	deadline, hasDeadline := c.retryDeadline(ctx, t)
+	tooLate := hasDeadline && c.config.Clock.Now().Add(pause).After(deadline)
+	if tooLate && !t.call.retryForever {
 		return t.timeoutError(context.DeadlineExceeded)
 	}
 	if err := c.config.Clock.Sleep(ctx, pause); err != nil {
@@ -361,8 +366,10 @@ func isTemporary(status int) bool {
 // mayHaveActed reports whether a request may have taken effect despite this answer. A gateway
 // answers 502, 504 or a status of its own also if the server failed after it had the request.
 func mayHaveActed(p *Problem) bool {
-	gatewayFailed := p.Type == typeBlank && p.Status >= http.StatusInternalServerError && p.Status != http.StatusServiceUnavailable
-	return p.Type == TypeOutcomeUnknown || gatewayFailed || p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout
+	isServerError := p.Status >= http.StatusInternalServerError
+	gatewayFailed := p.Type == typeBlank && isServerError && p.Status != http.StatusServiceUnavailable
+	upstreamFailed := p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout
+	return p.Type == TypeOutcomeUnknown || gatewayFailed || upstreamFailed
 }
 
 // neverSent reports whether a request certainly reached no server that would process it.
@@ -381,7 +388,10 @@ func isPermanentFailure(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.2.
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
-	return untrusted || alert || noTLS || errors.Is(err, ErrDialDenied) || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
+	if untrusted || alert || noTLS {
+		return true
+	}
+	return errors.Is(err, ErrDialDenied) || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
 }
 
 // retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the header is missing or invalid.

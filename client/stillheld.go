@@ -32,7 +32,8 @@ func (r refusedError) Is(target error) bool { return target == ErrRefused }
 func markRefused(err error, asked bool) error {
 	p, answered := errors.AsType[*Problem](err)
 	ours := answered && p.Type != typeBlank
-	definite := ours && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
+	isClientError := ours && p.Status >= 400 && p.Status < 500
+	definite := isClientError && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
 	if !asked && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
 		return refusedError{err}
 	}

@@ -113,8 +113,9 @@ func argumentCompletion(a *kit.App) cobra.CompletionFunc {
 		if repeats {
 			at = min(at, last)
 		}
+		creates := slices.Contains([]string{"create", "add", "register"}, cmd.Name())
 		switch {
-		case at > last, at == last && slices.Contains([]string{"create", "add", "register"}, cmd.Name()) && subjects[at] != "KEK" && !repeats:
+		case at > last, at == last && creates && subjects[at] != "KEK" && !repeats:
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		case pathWord.MatchString(subjects[at]):
 			return nil, cobra.ShellCompDirectiveDefault

@@ -49,7 +49,8 @@ func exitCode(err error) int {
 	if err == nil {
 		return ExitOK
 	}
-	if _, ok := errors.AsType[kit.BadUsage](err); ok || errors.Is(err, client.ErrRequest) || errors.Is(err, client.ErrServer) {
+	_, badUsage := errors.AsType[kit.BadUsage](err)
+	if badUsage || errors.Is(err, client.ErrRequest) || errors.Is(err, client.ErrServer) {
 		return ExitUsage
 	}
 	if _, ok := errors.AsType[*client.PendingError](err); ok {

@@ -16,7 +16,8 @@ import (
 
 // isService reports whether cmd is a long-running command on which validators depend. Such a command must outlive its terminal.
 func isService(cmd *cobra.Command) bool {
-	return cmd != nil && slices.Contains([]string{"server", "signer-proxy", "hold"}, cmd.Name()) && cmd.Parent() == cmd.Root()
+	services := []string{"server", "signer-proxy", "hold"}
+	return cmd != nil && slices.Contains(services, cmd.Name()) && cmd.Parent() == cmd.Root()
 }
 
 // handleHangups makes SIGHUP reload files until ctx ends. SIGHUP is also sent when a terminal is closed. In that case a

@@ -105,11 +105,20 @@ func TestAliases(t *testing.T) {
 	}
 }
 
+// allCommands returns root and every command below it.
+func allCommands(root *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{root}
+	for _, cmd := range root.Commands() {
+		all = append(all, allCommands(cmd)...)
+	}
+	return all
+}
+
 func TestFlagsMeanTheSameEverywhere(t *testing.T) {
 	t.Parallel()
-	for commands := []*cobra.Command{New("test")}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
-		flags := commands[0].Flags()
-		path := commands[0].CommandPath()
+	for _, cmd := range allCommands(New("test")) {
+		flags := cmd.Flags()
+		path := cmd.CommandPath()
 		for name, short := range map[string]string{"namespace": "n", "watch": "w", "output": "o", "quiet": "q"} {
 			if f := flags.Lookup(name); f != nil {
 				require.Equal(t, short, f.Shorthand, "%s --%s", path, name)
@@ -118,7 +127,7 @@ func TestFlagsMeanTheSameEverywhere(t *testing.T) {
 		if f := flags.Lookup("output"); f != nil && !f.Hidden {
 			require.Contains(t, f.Usage, "format", path)
 		}
-		if commands[0].Name() == "list" {
+		if cmd.Name() == "list" {
 			require.NotNil(t, flags.Lookup("no-headers"), path)
 		}
 	}

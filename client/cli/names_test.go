@@ -153,9 +153,9 @@ func TestEveryListHasUsesOfItsNames(t *testing.T) {
 		require.NoError(t, err)
 		covered[cmd] = true
 	}
-	for commands := []*cobra.Command{root}; len(commands) > 0; commands = append(commands[1:], commands[0].Commands()...) {
-		cmd := commands[0]
-		if cmd.Flags().Lookup("no-headers") != nil && cmd.Parent().Name() != "get" && cmd.Parent().Name() != "describe" {
+	for _, cmd := range allCommands(root) {
+		isList := cmd.Flags().Lookup("no-headers") != nil
+		if isList && cmd.Parent().Name() != "get" && cmd.Parent().Name() != "describe" {
 			require.True(t, covered[cmd], "add %s to nameUses", cmd.CommandPath())
 		}
 	}

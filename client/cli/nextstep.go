@@ -38,7 +38,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if client.IsType(err, client.TypeBeaconUnavailable) {
 		return "check the beacon node of the servers' --beacon-api: see keysteward status"
 	}
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusRequestEntityTooLarge && p.Type == "about:blank" {
+	problem, answered := errors.AsType[*client.Problem](err)
+	fromGateway := answered && problem.Type == "about:blank"
+	if fromGateway && problem.Status == http.StatusRequestEntityTooLarge {
 		return "raise the gateway's limit on the size of requests, or give a node's own address as --server"
 	}
 	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(value, err) == "" {
@@ -51,7 +53,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
 		return serverStep(value, err) // A server lacks the flags that the advice about credentials and certificates names.
 	}
-	if _, answered := errors.AsType[*client.Problem](err); errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
+	if errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
 		return cmp.Or(serverCertificateStep(value, err), kit.ProxyStep(cmd))
 	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))

@@ -179,7 +179,8 @@ func addAliases(cmd *cobra.Command) {
 		return
 	}
 	for _, alias := range verbAliases[cmd.Name()] {
-		if !slices.ContainsFunc(cmd.Parent().Commands(), func(c *cobra.Command) bool { return c.Name() == alias || c.HasAlias(alias) }) {
+		hasName := func(c *cobra.Command) bool { return c.Name() == alias || c.HasAlias(alias) }
+		if !slices.ContainsFunc(cmd.Parent().Commands(), hasName) {
 			cmd.Aliases = append(cmd.Aliases, alias)
 		}
 	}

@@ -79,7 +79,8 @@ func embedFiles(config *clientcmdapi.Config) error {
 	for name, c := range config.Clusters {
 		folder := filepath.Dir(c.LocationOfOrigin)
 		path := c.CertificateAuthority
-		if err := clientcmdapi.FlattenContent(&c.CertificateAuthority, &c.CertificateAuthorityData, folder); err != nil {
+		err := clientcmdapi.FlattenContent(&c.CertificateAuthority, &c.CertificateAuthorityData, folder)
+		if err != nil {
 			return unreadable(fmt.Sprintf("cluster %q: certificate-authority", name), path, false, err)
 		}
 	}

@@ -258,7 +258,8 @@ func TestParallelMerges(t *testing.T) {
 	var wait sync.WaitGroup
 	for i := range 8 {
 		wait.Go(func() {
-			if _, err := Merge(t.Context(), []string{path}, fresh(panics{}, "1", fmt.Sprintf("c%d", i)), web); err != nil {
+			config := fresh(panics{}, "1", fmt.Sprintf("c%d", i))
+			if _, err := Merge(t.Context(), []string{path}, config, web); err != nil {
 				panic(err)
 			}
 		})

@@ -59,8 +59,8 @@ func sameBuilders(client, pool string) bool {
 
 func (b builderEntry) equal(other builderEntry) bool {
 	sameBuilder := b.URL == other.URL && b.AuthData == other.AuthData && slices.Equal(b.Pubkeys, other.Pubkeys)
-	sameChoice := b.MinBid == other.MinBid && b.BoostFactor == other.BoostFactor && b.MaxExecutionPayment == other.MaxExecutionPayment
-	return sameBuilder && sameChoice
+	sameChoice := b.MinBid == other.MinBid && b.BoostFactor == other.BoostFactor
+	return sameBuilder && sameChoice && b.MaxExecutionPayment == other.MaxExecutionPayment
 }
 
 // lacksRoute reports whether a client has answered that it does not serve a route. Prysm answers 501 to builder_config while its

@@ -230,7 +230,8 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 	case err != nil:
 	case status >= http.StatusMultipleChoices:
 		// Redact the token, because a client may quote it in its answer, and /readyz shows that answer.
-		reason := strings.ReplaceAll(strings.Join(strings.Fields(parseReason(text)), " "), string(token), token.String())
+		reason := strings.Join(strings.Fields(parseReason(text)), " ")
+		reason = strings.ReplaceAll(reason, string(token), token.String())
 		err = &statusError{status, cmp.Or(reason, http.StatusText(status))}
 		// Add the hint about the token only for remoteKeysPath. For a setting such as the fee recipient, 401 and 403 can also
 		// mean that the client's own configuration file sets the value.

@@ -43,7 +43,8 @@ func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEp
 		r.lastSync[request.key] = now
 	}
 	chosen := r.key != "" && now.Before(r.until)
-	if request.kind != attestationType || !request.served || r.imported.IsZero() || chosen || r.syncs(request.key, slot) {
+	attested := request.kind == attestationType && request.served
+	if !attested || r.imported.IsZero() || chosen || r.syncs(request.key, slot) {
 		return
 	}
 	// Go on only if Teku has looked up the new validator indexes, which it does in slot 1 of each epoch. The lookup counts as

@@ -162,7 +162,8 @@ func (s *shareReporter) run(stop context.Context) {
 	cancel()
 	group.Wait()
 	if s.Pool != "" && s.joined.isSet() {
-		if _, err := s.send(context.WithoutCancel(stop), wire.PoolPodReport{State: wire.PoolPodReportStatePodLeft}); err != nil {
+		left := wire.PoolPodReport{State: wire.PoolPodReportStatePodLeft}
+		if _, err := s.send(context.WithoutCancel(stop), left); err != nil {
 			s.log.Warn("cannot leave pool; the pod will count as silent", "pool", s.Pool, "error", err)
 			return
 		}

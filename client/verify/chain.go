@@ -78,7 +78,8 @@ func (c *Chain) notes(books *Books) (notes []string) {
 	}
 	genesis := 0
 	for _, k := range books.Keys {
-		if key, err := validator.ParsePublicKey(k.Pubkey); err == nil && c.mayPrecedeEvents(k) && len(c.Events[key]) == 0 {
+		key, err := validator.ParsePublicKey(k.Pubkey)
+		if err == nil && c.mayPrecedeEvents(k) && len(c.Events[key]) == 0 {
 			genesis++
 		}
 	}

@@ -146,7 +146,8 @@ func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Eve
 	}
 	included := d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal
 	//nolint:gosec // not negative
-	if included && (uint64(d.BlockNumber) != e.BlockNumber || !sameHash(d.BlockHash, e.BlockHash) || !sameHash(d.TxHash, e.TxHash)) {
+	sameBlock := uint64(d.BlockNumber) == e.BlockNumber && sameHash(d.BlockHash, e.BlockHash)
+	if included && (!sameBlock || !sameHash(d.TxHash, e.TxHash)) {
 		c.addDifference(OtherPlace, key, "recorded transaction %s in block %d (%s), on chain %s in block %d (%s)",
 			d.TxHash, d.BlockNumber, d.BlockHash, e.TxHash, e.BlockNumber, e.BlockHash)
 	}
@@ -167,8 +168,9 @@ func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 	c.topUps = make(map[common.Hash]bool)
 	for _, s := range c.records.StakeChanges {
 		key, err := validator.ParsePublicKey(s.Operation.Pubkey)
+		isTopUp := s.Operation.Kind == wire.StakeOperationKindTopUp
 		//nolint:gosec // not negative
-		if err == nil && known[key] && s.Operation.Kind == wire.StakeOperationKindTopUp && uint64(s.ChainID) == c.chain.ID {
+		if err == nil && known[key] && isTopUp && uint64(s.ChainID) == c.chain.ID {
 			c.compareTopUp(key, s)
 		}
 	}
@@ -176,7 +178,8 @@ func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 
 func (c *comparison) compareTopUp(key validator.PublicKey, s wire.StakeChange) {
 	at := slices.IndexFunc(c.chain.Events[key], func(e Event) bool {
-		return sameHash(s.TxHash, e.TxHash) || slices.ContainsFunc(s.Attempts, func(a wire.Attempt) bool { return sameHash(a.TxHash, e.TxHash) })
+		sentEvent := func(a wire.Attempt) bool { return sameHash(a.TxHash, e.TxHash) }
+		return sameHash(s.TxHash, e.TxHash) || slices.ContainsFunc(s.Attempts, sentEvent)
 	})
 	if at < 0 {
 		if s.State == wire.StakeChangeStateFinal {

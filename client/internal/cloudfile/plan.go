@@ -88,7 +88,9 @@ func (p *Plan) add(operation, kind, name string, details []string, body any, sen
 
 // IsLive reports whether a cloud was instantiated, and not terminated since.
 func IsLive(state wire.CloudState) bool {
-	return state == wire.CloudStateInstantiating || state == wire.CloudStateInstantiated || state == wire.CloudStateInstantiateFailed
+	return state == wire.CloudStateInstantiating ||
+		state == wire.CloudStateInstantiated ||
+		state == wire.CloudStateInstantiateFailed
 }
 
 func (p *Plan) read(ctx context.Context) (status wire.LogicalCloudStatus, err error) {

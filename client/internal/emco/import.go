@@ -57,7 +57,9 @@ func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([
 	}
 	for p := range listObjects[withMetadata](ctx, im, from.Orchestrator+"/projects") {
 		name := p.Metadata.Name
-		if e, _ := copyObject(ctx, im, to.Projects(), "project", parent{}, name, wire.Project{Metadata: p.Metadata}); e.Result == Failed {
+		project := wire.Project{Metadata: p.Metadata}
+		entry, _ := copyObject(ctx, im, to.Projects(), "project", parent{}, name, project)
+		if entry.Result == Failed {
 			continue
 		}
 		for cloud := range listObjects[wire.LogicalCloud](ctx, im, from.DCM+"/projects/"+name+"/logical-clouds") {

@@ -35,7 +35,8 @@ type Source struct {
 // ParseURL returns the URL of a service with the suffix /v2. The text may already have that suffix.
 func ParseURL(text string) (string, error) {
 	u, err := url.Parse(text)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
 		return "", errors.New("expected a URL such as http://emco.example.com:30415, without user or query")
 	}
 	return strings.TrimSuffix(strings.TrimRight(text, "/"), "/v2") + "/v2", nil

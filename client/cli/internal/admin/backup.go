@@ -337,7 +337,8 @@ func backupStatusCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := l.Print(cmd.OutOrStdout(), b, func(g *kit.Grid) { scheduleTable(g, b) }); err != nil || b.FilesError == "" {
+			err = l.Print(cmd.OutOrStdout(), b, func(g *kit.Grid) { scheduleTable(g, b) })
+			if err != nil || b.FilesError == "" {
 				return err
 			}
 			return errors.New(b.FilesError)

@@ -335,7 +335,8 @@ const maxTokenInput = 64 << 10
 // readToken reads the token that login will store. It reads no token if the credentials are in files, because later commands
 // can read those files themselves.
 func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
-	if info, missing := os.Stat(f.TokenFile); missing == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
+	info, statErr := os.Stat(f.TokenFile)
+	if statErr == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
 		f.Token, err = client.ReadToken(f.TokenFile)
 		f.TokenFile = ""
 		kit.Annotate(cmd, kit.CredentialsFrom, "the input")
@@ -349,7 +350,8 @@ func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	if in, ok := cmd.InOrStdin().(*os.File); ok && kit.IsTerminal(in) {
 		line, err = askHidden(cmd.Context(), in, cmd.ErrOrStderr(), kit.OneLine("Access token for "+f.Servers[0]+": "))
 	} else {
-		line, err = kit.ReadLine(cmd.Context(), bufio.NewReader(textfile.NewReader(io.LimitReader(cmd.InOrStdin(), maxTokenInput))))
+		input := textfile.NewReader(io.LimitReader(cmd.InOrStdin(), maxTokenInput))
+		line, err = kit.ReadLine(cmd.Context(), bufio.NewReader(input))
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read token: %w", err)

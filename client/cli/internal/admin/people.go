@@ -215,8 +215,9 @@ func warnOfOtherSuspensions(ctx context.Context, cmd *cobra.Command, c *client.C
 		kit.Warn(cmd, "she may have further suspensions: "+err.Error())
 	}
 	personNames := namesInSuspension(lifted)
+	namesPerson := func(name string) bool { return slices.Contains(personNames, name) }
 	for _, s := range list {
-		if slices.ContainsFunc(namesInSuspension(s), func(name string) bool { return slices.Contains(personNames, name) }) {
+		if slices.ContainsFunc(namesInSuspension(s), namesPerson) {
 			kit.Warn(cmd, "another suspension still bars her: keysteward people resume "+shell.Word(personText(s)))
 		}
 	}

@@ -199,8 +199,9 @@ func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGran
 	if len(grant.Namespaces) == 0 {
 		grant.Namespaces = []string{"default"}
 	}
-	if grant.Role != wire.TokenRolePod || f.pod == "" || f.maxKeys < 1 || len(grant.Namespaces) > 1 || len(f.projects) > 0 ||
-		f.cloud.cloud != "" {
+	isComplete := grant.Role == wire.TokenRolePod && f.pod != "" && f.maxKeys >= 1
+	hasOtherScope := len(grant.Namespaces) > 1 || len(f.projects) > 0 || f.cloud.cloud != ""
+	if !isComplete || hasOtherScope {
 		return kit.Usagef("the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
 	}
 	return nil

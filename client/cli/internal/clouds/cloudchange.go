@@ -58,7 +58,7 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 		return nil
 	case !f.update:
 		printNotes(cmd, pendingNotes(status)...)
-	case slices.ContainsFunc(status.PendingChanges, func(c wire.CloudChange) bool { return c.Kind == wire.CloudChangeRestore }):
+	case slices.ContainsFunc(status.PendingChanges, isRestoreChange):
 		printNotes(cmd, pendingNotes(status)...)
 		err = errors.New("an update would also grant what a restore has withheld: first read keysteward restore status")
 	case err == nil && cloudfile.IsLive(status.State):
@@ -79,3 +79,5 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 	}
 	return nil
 }
+
+func isRestoreChange(c wire.CloudChange) bool { return c.Kind == wire.CloudChangeRestore }

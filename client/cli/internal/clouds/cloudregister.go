@@ -57,7 +57,8 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	cmd := f.Command(a, use, short, namedArguments("cluster provider", "Kubernetes cluster"), f.run)
 	cmd.Long = short + ".\n\n" + registerHelp
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if refused, ok := errors.AsType[*kubeconfig.Refused](kubeconfig.CheckServer(f.userEndpoint)); ok && f.userEndpoint != "" {
+		refused, ok := errors.AsType[*kubeconfig.Refused](kubeconfig.CheckServer(f.userEndpoint))
+		if ok && f.userEndpoint != "" {
 			return kit.Usagef("--user-endpoint: %s", refused.Reason)
 		}
 		if f.csrStatus != "" && f.csrStatus != "watch" && f.csrStatus != "monitor" {

@@ -167,7 +167,8 @@ func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Com
 			if err != nil {
 				return err
 			}
-			if err := l.PrintResult(cmd.OutOrStdout(), created, fmt.Sprintf("%s %s %s", k.singular, strings.Join(args, "/"), past)); err != nil {
+			message := fmt.Sprintf("%s %s %s", k.singular, strings.Join(args, "/"), past)
+			if err := l.PrintResult(cmd.OutOrStdout(), created, message); err != nil {
 				return err
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
@@ -220,7 +221,8 @@ func (k objectKind[T]) updateCommand(a *kit.App, verb string, with objectFlags[T
 			if err != nil {
 				return err
 			}
-			if err := l.PrintResult(cmd.OutOrStdout(), changed, fmt.Sprintf("%s %s changed", k.singular, strings.Join(args, "/"))); err != nil {
+			message := fmt.Sprintf("%s %s changed", k.singular, strings.Join(args, "/"))
+			if err := l.PrintResult(cmd.OutOrStdout(), changed, message); err != nil {
 				return err
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)

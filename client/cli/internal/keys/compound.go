@@ -143,7 +143,8 @@ func (r *compoundRun) confirm() error {
 	if r.yes || count == 0 {
 		return nil
 	}
-	if err := kit.ConfirmByWord(r.cmd, "This cannot be undone.", "convert", format.Plural(count, "validator")+" to compounding"); err != nil {
+	object := format.Plural(count, "validator") + " to compounding"
+	if err := kit.ConfirmByWord(r.cmd, "This cannot be undone.", "convert", object); err != nil {
 		return fmt.Errorf("%w: nothing was sent", err)
 	}
 	return nil

@@ -94,7 +94,8 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
 	f.Done(cmd, result, "%s confirmed; free after the usual wait, or at once before genesis", format.Plural(len(keys), "key"))
-	if paused := slices.DeleteFunc(slices.Clone(keys), func(k wire.Key) bool { return k.Pause.Scope != "key" }); len(paused) > 0 {
+	lacksOwnPause := func(k wire.Key) bool { return k.Pause.Scope != "key" }
+	if paused := slices.DeleteFunc(slices.Clone(keys), lacksOwnPause); len(paused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this does not end the pause of %s, such as %s (%s): keysteward status says what does\n",
 			format.Plural(len(paused), "key"), paused[0].Pubkey, paused[0].Pause.Reason)
 	}
@@ -103,7 +104,8 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s signed in epoch %d, after its last confirmation\n", key.Pubkey, key.ActiveEpoch)
 		}
 	}
-	if waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit }); len(waiting) > 0 && !f.withoutDeposit {
+	waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit })
+	if len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)

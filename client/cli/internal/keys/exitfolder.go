@@ -62,7 +62,8 @@ func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 		text, err = f.decrypt(text)
 	}
 	var exit SignedExit
-	if err == nil && (json.Unmarshal(text, &exit) != nil || exit.Signature == "" || exit.Message.ValidatorIndex != v.ValidatorIndex) {
+	isExit := err == nil && json.Unmarshal(text, &exit) == nil && exit.Signature != ""
+	if err == nil && (!isExit || exit.Message.ValidatorIndex != v.ValidatorIndex) {
 		err = fmt.Errorf("it is no exit of validator %d", v.ValidatorIndex)
 	}
 	if err != nil {

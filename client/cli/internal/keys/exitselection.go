@@ -56,8 +56,9 @@ func (r *exitRun) lookUpNamed(keys []string) (validators []wire.ExitPreview, _ e
 		if err != nil {
 			return nil, err
 		}
+		byPubkey := func(k wire.Key, key string) int { return strings.Compare(k.Pubkey, key) }
 		for _, key := range keys {
-			if _, found := slices.BinarySearchFunc(all, key, func(k wire.Key, key string) int { return strings.Compare(k.Pubkey, key) }); !found {
+			if _, found := slices.BinarySearchFunc(all, key, byPubkey); !found {
 				return nil, fmt.Errorf("key %s is not in pool %s: nothing was signed", key, r.pool)
 			}
 		}

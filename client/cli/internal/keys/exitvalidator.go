@@ -161,7 +161,9 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 		err = r.exitAll(validators)
 	}
 	if len(r.skipped) > 0 {
-		err = errors.Join(err, fmt.Errorf("no exit was signed for %s: %w", format.Plural(len(r.skipped), "key"), errors.Join(r.skipped...)))
+		count := format.Plural(len(r.skipped), "key")
+		skipped := fmt.Errorf("no exit was signed for %s: %w", count, errors.Join(r.skipped...))
+		err = errors.Join(err, skipped)
 	}
 	return err
 }

@@ -40,7 +40,8 @@ func (h *histories) add(name string, file *signinghistory.File) {
 
 // protects reports whether the import will store slashing protection for the key, with at least one past signature.
 func (h *histories) protects(key validator.PublicKey) bool {
-	return !h.unsupported && slices.ContainsFunc(h.byKey[key], func(entry historyEntry) bool { return !entry.IsEmpty() })
+	hasSignature := func(entry historyEntry) bool { return !entry.IsEmpty() }
+	return !h.unsupported && slices.ContainsFunc(h.byKey[key], hasSignature)
 }
 
 // readHistories reads the file of --slashing-protection. Without that flag, it reads the slashing protection files that
@@ -155,7 +156,9 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 		return r.flags.dryRun && r.known[key.public].reimportable
 	})
 	return r.postHistories(ctx, keys, func(key batchKey, file *ImportedProtection, result wire.ImportedHistory) {
-		if row := &r.rows[key.row]; result.Result != wire.HistoryResultImported && result.Result != resultEmpty && result.Reason != "" {
+		row := &r.rows[key.row]
+		accepted := result.Result == wire.HistoryResultImported || result.Result == resultEmpty
+		if !accepted && result.Reason != "" {
 			row.Reason = fmt.Sprintf("slashing protection in %s: %s", file.File, result.Reason)
 			row.Result = ResultRefused
 		}
@@ -169,7 +172,8 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 		// Warn about a key that an earlier run imported, if it is still in quarantine and the supplied files do not protect
 		// it. That run may have told the user to come back with a slashing protection file, so the user expects the key to be
 		// covered.
-		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
+		known := r.known[key.public]
+		if known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
 			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		}
 	}

@@ -105,7 +105,11 @@ func openFailure(err error) string {
 // contain a different key. In that case the public key must also appear in the file's path, where validator clients put it.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
-	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
+	if !ok || known.reimportable {
+		return false
+	}
+	isOnlyClaim := r.claims[found.PublicKey] == 1
+	return isOnlyClaim || strings.Contains(found.File, found.PublicKey.String()[2:])
 }
 
 func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchKey, isFirst bool) {

@@ -67,7 +67,8 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 
 // flagOrRangeError explains "seed:4 -11", whose second half looks like a flag.
 func flagOrRangeError(cmd *cobra.Command, err error) error {
-	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && validatorIndex.MatchString(unknown.GetSpecifiedName()) {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if ok && validatorIndex.MatchString(unknown.GetSpecifiedName()) {
 		return kit.Usagef("%w: %w", err, errMisspelledRange)
 	}
 	return kit.FlagError(cmd, err)
@@ -162,7 +163,8 @@ func (l *keyLookup) resolveOne(name keyName) (string, error) {
 	ctx := l.cmd.Context()
 	if name.isIndex() {
 		key, err := l.resolveValidatorIndex(ctx, name.text)
-		if !errors.Is(err, errNoIndex) || l.use != shownKey || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {
+		mayBeAbbreviation := l.use == shownKey && shortKey.MatchString(name.text)
+		if !errors.Is(err, errNoIndex) || !mayBeAbbreviation || len(l.beginningWith(name.text)) == 0 {
 			return key, err
 		}
 	}

@@ -28,7 +28,8 @@ type keyListing struct {
 func KeysCommand(a *kit.App) *cobra.Command {
 	list := &keyListing{}
 	show := &describeCommand{app: a}
-	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
+	listCommand := list.List(a, "list", "List keys", kit.NoArguments, list.keys)
+	listCommand = list.ByState(list.ByPod(list.ByPool(listCommand)), kit.KeyStates)
 	const showSummary = "Show a key, its health and its history; its first digits are enough"
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
@@ -152,7 +153,8 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 	if exit := key.Exit; exit.State != "" {
 		g.Row("exit", fmt.Sprintf("%s; first sent %s", cmp.Or(exitStates[exit.State], exit.State), minuteText(exit.SubmittedAt)))
 	}
-	hasExited := strings.HasPrefix(key.ValidatorStatus, "exited_") || strings.HasPrefix(key.ValidatorStatus, "withdrawal_")
+	status := key.ValidatorStatus
+	hasExited := strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 	if hasExited && key.State != wire.KeyStateRetired {
 		g.Row("exit", "done: keep the validator running until its key is retired, because a sync committee can still need it")
 	}

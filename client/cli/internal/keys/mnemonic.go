@@ -89,13 +89,15 @@ func checkPassphrase(text string) error {
 	switch {
 	case strings.ContainsAny(text, "\r\n"):
 		return errors.New("more than one line: keep only the passphrase")
-	case strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || r == '\u200b' }):
+	case strings.ContainsFunc(text, isInvisible):
 		return errors.New("invisible character: save it again as plain text")
 	case strings.ContainsRune(text, unicode.ReplacementChar):
 		return errors.New("a character was lost when the file was converted: write it again in UTF-8")
 	}
 	return nil
 }
+
+func isInvisible(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || r == '\u200b' }
 
 // warn prints a note if the passphrase may lead to other keys than the user expects.
 func (p passphrase) warn(w io.Writer, file string) {

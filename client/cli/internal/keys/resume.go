@@ -104,8 +104,9 @@ func (f *resumeFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 		}
 	}
 	if asks {
+		const warning = "Resuming ends all these stops, and a deposit cannot be taken back."
 		//nolint:contextcheck // The question uses the command's context.
-		if kit.ConfirmByWord(cmd, "Resuming ends all these stops, and a deposit cannot be taken back.", "resume", "deposits") != nil {
+		if kit.ConfirmByWord(cmd, warning, "resume", "deposits") != nil {
 			return fmt.Errorf("not confirmed: the deposits of %s stay stopped", account.Address)
 		}
 	}

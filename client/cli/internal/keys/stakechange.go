@@ -165,8 +165,9 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {
 			return fmt.Errorf("%s: %s: %s", id, s.State, s.Reason)
 		}
-		if line := strings.TrimSpace(kit.OneLine(fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s)))); line != shown &&
-			!f.Quiet {
+		line := fmt.Sprintf("%s: %s %s%s", id, s.State, s.TxHash, beaconChainText(s))
+		line = strings.TrimSpace(kit.OneLine(line))
+		if line != shown && !f.Quiet {
 			fmt.Fprintln(cmd.OutOrStdout(), line)
 			shown = line
 		}

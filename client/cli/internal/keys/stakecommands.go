@@ -122,7 +122,8 @@ var ethAmount = regexp.MustCompile(`^([0-9]{1,4})(?:\.([0-9]{1,9}))?$`)
 // parseETH returns the value of --amount-eth in gwei.
 func parseETH(text string) (int64, error) {
 	if m := ethAmount.FindStringSubmatch(text); m != nil {
-		if gwei, err := strconv.ParseInt(m[1]+m[2]+strings.Repeat("0", format.GweiDigits-len(m[2])), 10, 64); err == nil && gwei > 0 {
+		digits := m[1] + m[2] + strings.Repeat("0", format.GweiDigits-len(m[2]))
+		if gwei, err := strconv.ParseInt(digits, 10, 64); err == nil && gwei > 0 {
 			return gwei, nil
 		}
 	}

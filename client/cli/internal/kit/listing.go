@@ -113,7 +113,8 @@ func (l *Listing) HasPod(namespace, pod string) bool {
 // reserved it.
 func (l *Listing) HasKey(key wire.Key) bool {
 	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
-	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) })
+	matches := func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) }
+	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), matches)
 }
 
 // PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's holder. That happens for a

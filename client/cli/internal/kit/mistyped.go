@@ -23,7 +23,8 @@ func Suggest(cmd *cobra.Command, typed, command string) {
 // unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar subcommand.
 func unknownCommand(cmd *cobra.Command, typed string) error {
 	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
-	if near := cmp.Or(cmd.Annotations[suggestionPrefix+strings.ToLower(typed)], closestName(typed, subcommands(cmd))); near != "" {
+	suggested := cmd.Annotations[suggestionPrefix+strings.ToLower(typed)]
+	if near := cmp.Or(suggested, closestName(typed, subcommands(cmd))); near != "" {
 		text += ": did you mean " + near + "?"
 	}
 	return BadUsage{errors.New(text)}

@@ -70,7 +70,10 @@ func AddContextFlag(cmd *cobra.Command) {
 // in which --context selected a kubeconfig context and --server was required.
 func KeepKubeContext(cmd *cobra.Command) error {
 	flags := cmd.Flags()
-	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) || !flags.Changed("server") || !flags.Changed(FlagContext) {
+	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) {
+		return nil
+	}
+	if !flags.Changed("server") || !flags.Changed(FlagContext) {
 		return nil
 	}
 	flags.Lookup(FlagContext).Changed = false

@@ -137,7 +137,9 @@ func (w *watcher) watch(ctx context.Context, c *client.Client, run func(*frame) 
 		if err := w.show(f); err != nil {
 			return err
 		}
-		if !waitForChange(ctx, nil, max(watchThrottle, throttleFactor*cost)) || !waitForChange(ctx, changed, max(watchPoll, pollFactor*cost)) {
+		throttle := max(watchThrottle, throttleFactor*cost)
+		poll := max(watchPoll, pollFactor*cost)
+		if !waitForChange(ctx, nil, throttle) || !waitForChange(ctx, changed, poll) {
 			return result
 		}
 	}

@@ -27,7 +27,8 @@ type document struct {
 func (d *document) read(text []byte) error {
 	base := filepath.Base(d.file.Name)
 	values, err := parseJSON(text)
-	meantAsJSON := !yamlName.MatchString(base) && base != customPasswordsFile && (startsLikeJSON(text) || jsonName.MatchString(base))
+	namedAsYAML := yamlName.MatchString(base) || base == customPasswordsFile
+	meantAsJSON := !namedAsYAML && (startsLikeJSON(text) || jsonName.MatchString(base))
 	d.isJSON = err == nil || meantAsJSON
 	if !d.isJSON {
 		values, err = parseYAML(text)

@@ -161,7 +161,8 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	largeJSON := large && startsLikeJSON(folded)
 	smallJSON := jsonName.MatchString(base) && !largeJSON
 	yamlFitsKey := yamlName.MatchString(base) && (large || longValue.Match(folded))
-	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile || smallJSON || yamlFitsKey
+	isConfiguration := base == definitionsFile || base == customPasswordsFile
+	named := keystoreName.MatchString(base) || isConfiguration || smallJSON || yamlFitsKey
 	worthParsing := named || found.marked
 	switch {
 	case worthParsing && f.examineDocument(one, named, folded):

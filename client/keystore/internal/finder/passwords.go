@@ -75,7 +75,8 @@ func (f *finder) completeKeys() {
 
 func addPasswords(list []Source, more ...Source) []Source {
 	for _, s := range more {
-		if len(list) < maxPasswords && !slices.ContainsFunc(list, func(other Source) bool { return other.Name == s.Name }) {
+		hasSameName := func(other Source) bool { return other.Name == s.Name }
+		if len(list) < maxPasswords && !slices.ContainsFunc(list, hasSameName) {
 			list = append(list, s)
 		}
 	}
@@ -156,7 +157,8 @@ func (f *finder) ownPasswords(name string, key *Key) []string {
 			if i > 1 {
 				// Teku's password folder has the same subfolders as its key folder.
 				below, _ := filepath.Rel(upward[i-1], folder)
-				found = append(found, filepath.Join(passwords, below, strings.TrimSuffix(filepath.Base(name), ".json")+".txt"))
+				textFile := strings.TrimSuffix(filepath.Base(name), ".json") + ".txt"
+				found = append(found, filepath.Join(passwords, below, textFile))
 			}
 		}
 	}
@@ -187,7 +189,8 @@ func (f *finder) index(folder string) *passwordIndex {
 	index := &passwordIndex{byStem: map[string][]string{}}
 	f.indexes[folder] = index
 	for _, base := range f.names(folder) {
-		if strings.EqualFold(filepath.Ext(base), ".json") || strings.HasPrefix(base, "._") || base == customPasswordsFile {
+		isJSON := strings.EqualFold(filepath.Ext(base), ".json")
+		if isJSON || strings.HasPrefix(base, "._") || base == customPasswordsFile {
 			continue
 		}
 		s := stem(base)

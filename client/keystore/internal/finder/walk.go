@@ -137,7 +137,10 @@ func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
 const mountLink = "..data"
 
 func withoutMountVersions(entries []fs.DirEntry) []fs.DirEntry {
-	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == mountLink && e.Type()&fs.ModeSymlink != 0 }) {
+	isMountLink := func(e fs.DirEntry) bool {
+		return e.Name() == mountLink && e.Type()&fs.ModeSymlink != 0
+	}
+	if !slices.ContainsFunc(entries, isMountLink) {
 		return entries
 	}
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "..") })
