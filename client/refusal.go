@@ -112,42 +112,42 @@ func (c *Client) isSharedRefusal(class refusalClass) bool {
 }
 
 // deferRefusal keeps a refusal for the end of the round if it may be the server's own, and reports whether it has done so.
-func (c *Client) deferRefusal(t *callState, server *url.URL, r reply, err error) bool {
+func (c *Client) deferRefusal(s *callState, server *url.URL, r reply, err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
 	answered := r.status >= http.StatusMultipleChoices && r.status != http.StatusTemporaryRedirect
 	f := refusal{origin(server), r, p}
-	if !isProblem || !answered || !c.mayBeServerSpecific(t.call, f) {
+	if !isProblem || !answered || !c.mayBeServerSpecific(s.call, f) {
 		return false
 	}
-	t.refusals = append(t.refusals, f)
-	t.skipped[origin(server)] = true
+	s.refusals = append(s.refusals, f)
+	s.skipped[origin(server)] = true
 	if r.from != nil { // A leader that has refused after a redirect need not be asked again.
-		t.skipped[origin(r.from)] = true
+		s.skipped[origin(r.from)] = true
 	}
 	return true
 }
 
 // finalRefusal returns the refusal with which the call ends after a round without a final answer. It ends with none while servers
 // that are more likely the cluster's may still answer.
-func (c *Client) finalRefusal(t *callState) (best refusal, isFinal bool) {
-	if len(t.refusals) == 0 {
+func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
+	if len(s.refusals) == 0 {
 		return best, false
 	}
-	best = t.refusals[0]
+	best = s.refusals[0]
 	same := true
-	for _, f := range t.refusals {
+	for _, f := range s.refusals {
 		same = same && f.class() == best.class()
 		if c.rankRefusal(f) > c.rankRefusal(best) {
 			best = f
 		}
 	}
-	left := t.serversToAsk(c.candidates())
+	left := s.serversToAsk(c.candidates())
 	w := c.rankRefusal(best)
-	isFinal = c.allServersRefused(t) || w == ofOwnCluster
+	isFinal = c.allServersRefused(s) || w == ofOwnCluster
 	if !isFinal && w != ofForeignCluster {
 		isFinal = !c.anyInOtherCluster(left, best.reply.cluster())
 	}
-	if isFinal && same && len(t.refusals) > 1 {
+	if isFinal && same && len(s.refusals) > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.sharedRefusal = best.class()
@@ -158,9 +158,9 @@ func (c *Client) finalRefusal(t *callState) (best refusal, isFinal bool) {
 
 // allServersRefused reports whether every configured server has refused the call permanently. A member that the client has only learned may be
 // out of its reach, as behind an ingress, so the call waits for such a member only while that answers.
-func (c *Client) allServersRefused(t *callState) bool {
-	answers := func(server *url.URL) bool { return isAnswer(t.reasons[origin(server)]) }
-	return len(t.serversToAsk(c.servers)) == 0 && !slices.ContainsFunc(t.serversToAsk(c.candidates()), answers)
+func (c *Client) allServersRefused(s *callState) bool {
+	answers := func(server *url.URL) bool { return isAnswer(s.reasons[origin(server)]) }
+	return len(s.serversToAsk(c.servers)) == 0 && !slices.ContainsFunc(s.serversToAsk(c.candidates()), answers)
 }
 
 func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
@@ -173,10 +173,10 @@ func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
 }
 
 // recordServingCluster makes the cluster that has served a request the client's own, if it has none, or if its own has refused the request.
-func (c *Client) recordServingCluster(t *callState, r reply) {
+func (c *Client) recordServingCluster(s *callState, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ownRefused := slices.ContainsFunc(t.refusals, func(f refusal) bool { return f.reply.cluster() == c.ownClusterID })
+	ownRefused := slices.ContainsFunc(s.refusals, func(f refusal) bool { return f.reply.cluster() == c.ownClusterID })
 	if c.ownClusterID == "" || ownRefused {
 		c.ownClusterID = r.cluster()
 	}

@@ -83,23 +83,23 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		ctx, cancel = c.limitWait(ctx)
 		defer cancel()
 	}
-	t := &callState{call: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
-	t.backoff = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
+	s := &callState{call: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
+	s.backoff = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
 	for {
-		earlier := t.earlierRefusals()
-		r, done, err := c.round(ctx, t)
-		r.uncertain = t.uncertain
+		earlier := s.earlierRefusals()
+		r, done, err := c.round(ctx, s)
+		r.uncertain = s.uncertain
 		if done {
-			return r, t.asOutage(err)
+			return r, s.asOutage(err)
 		}
-		if t.leaderDown && t.quickRetries < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
-			t.quickRetries++
+		if s.leaderDown && s.quickRetries < quickRounds && c.config.Clock.Sleep(ctx, quickPause) == nil {
+			s.quickRetries++
 			continue
 		}
 		if report := c.failureReporter(q); report != nil {
-			report(errors.Join(append(earlier, t.failures...)...))
+			report(errors.Join(append(earlier, s.failures...)...))
 		}
-		if err := c.backoff(ctx, t); err != nil {
+		if err := c.backoff(ctx, s); err != nil {
 			return r, err
 		}
 	}
@@ -140,54 +140,54 @@ func (c *Client) failureReporter(q call) func(error) {
 }
 
 // round tries each server once, until one gives a final answer. The result done is true if the call must end.
-func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, err error) {
-	t.previousFailures = t.failures
-	t.retryAfter = 0
-	t.failures = nil
-	t.leaderDown = false
-	servers := t.serversToAsk(c.candidates())
+func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, err error) {
+	s.previousFailures = s.failures
+	s.retryAfter = 0
+	s.failures = nil
+	s.leaderDown = false
+	servers := s.serversToAsk(c.candidates())
 	for _, server := range servers {
-		if t.skipped[origin(server)] {
+		if s.skipped[origin(server)] {
 			continue
 		}
-		q := t.call
+		q := s.call
 		q.skipSilent = len(servers) > 1 && !q.once && q.stream == nil
-		q.silent = t.silent
+		q.silent = s.silent
 		var connected atomic.Bool
 		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 		began := c.config.Clock.Now()
 		r, err := c.attempt(traced, server, q)
 		if err == nil {
 			c.setLeader(r.from)
-			c.recordServingCluster(t, r)
+			c.recordServingCluster(s, r)
 			return r, true, nil
 		}
 		brief := c.config.Clock.Now().Sub(began) < c.silentAfter
-		if brief && endedByTimeout(ctx, err) && t.keepReason(origin(server), connected.Load()) {
+		if brief && endedByTimeout(ctx, err) && s.keepReason(origin(server), connected.Load()) {
 			c.setLeader(nil)
-			return r, true, t.timeoutError(ctx.Err())
+			return r, true, s.timeoutError(ctx.Err())
 		}
-		heldBack := c.deferRefusal(t, server, r, err)
-		if t.record(origin(server), r, err) && !heldBack {
-			return r, true, t.last
+		heldBack := c.deferRefusal(s, server, r, err)
+		if s.record(origin(server), r, err) && !heldBack {
+			return r, true, s.last
 		}
-		if t.uncertain && t.call.once {
-			return r, true, t.withOutcome(t.last)
+		if s.uncertain && s.call.once {
+			return r, true, s.withOutcome(s.last)
 		}
 		c.setLeader(nil)
 		if ctx.Err() != nil {
-			return r, true, t.timeoutError(ctx.Err())
+			return r, true, s.timeoutError(ctx.Err())
 		}
-		c.config.Logger.DebugContext(ctx, "try again", "method", t.call.method, "path", t.call.path, "reason", err.Error())
+		c.config.Logger.DebugContext(ctx, "try again", "method", s.call.method, "path", s.call.path, "reason", err.Error())
 	}
-	if f, isFinal := c.finalRefusal(t); isFinal {
+	if f, isFinal := c.finalRefusal(s); isFinal {
 		return f.reply, true, f.problem
 	}
-	if !c.allServersRefused(t) {
+	if !c.allServersRefused(s) {
 		return r, false, nil
 	}
 	lastGiven := origin(c.servers[len(c.servers)-1])
-	return r, true, t.withOutcome(t.reasons[lastGiven])
+	return r, true, s.withOutcome(s.reasons[lastGiven])
 }
 
 // endedByTimeout reports whether an attempt failed only because the caller's deadline passed.
@@ -274,19 +274,19 @@ func (s *callState) record(server string, r reply, err error) (final bool) {
 }
 
 // backoff pauses before the next round. Its error ends the call.
-func (c *Client) backoff(ctx context.Context, t *callState) error {
-	pause := max(t.retryAfter, sleep.Jitter(t.backoff.Next()))
+func (c *Client) backoff(ctx context.Context, s *callState) error {
+	pause := max(s.retryAfter, sleep.Jitter(s.backoff.Next()))
 	limit := c.config.RetryFor
-	if !t.call.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
-		return t.timeoutError(nil)
+	if !s.call.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(s.since.Add(limit)) {
+		return s.timeoutError(nil)
 	}
-	deadline, hasDeadline := c.retryDeadline(ctx, t)
+	deadline, hasDeadline := c.retryDeadline(ctx, s)
 	tooLate := hasDeadline && c.config.Clock.Now().Add(pause).After(deadline)
-	if tooLate && !t.call.retryForever {
-		return t.timeoutError(context.DeadlineExceeded)
+	if tooLate && !s.call.retryForever {
+		return s.timeoutError(context.DeadlineExceeded)
 	}
 	if err := c.config.Clock.Sleep(ctx, pause); err != nil {
-		return t.timeoutError(err)
+		return s.timeoutError(err)
 	}
 	return nil
 }
@@ -409,9 +409,9 @@ func (c *Client) limitWait(ctx context.Context) (context.Context, context.Cancel
 
 // retryDeadline returns when a call must stop trying. The context of a transfer lacks Config.WaitTimeout, which would end it
 // while it advances.
-func (c *Client) retryDeadline(ctx context.Context, t *callState) (_ time.Time, limited bool) {
-	if t.call.stream != nil && c.config.WaitTimeout > 0 {
-		return t.since.Add(c.config.WaitTimeout), true
+func (c *Client) retryDeadline(ctx context.Context, s *callState) (_ time.Time, limited bool) {
+	if s.call.stream != nil && c.config.WaitTimeout > 0 {
+		return s.since.Add(c.config.WaitTimeout), true
 	}
 	return ctx.Deadline()
 }

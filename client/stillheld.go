@@ -27,14 +27,14 @@ func (r refusedError) Unwrap() error { return r.error }
 // Is implements the interface of [errors.Is].
 func (r refusedError) Is(target error) bool { return target == ErrRefused }
 
-// markRefused makes an error match ErrRefused if it is a definite rejection. If asked is true, an earlier attempt may have
+// markRefused makes an error match ErrRefused if it is a definite rejection. If uncertain is true, an earlier attempt may have
 // succeeded, so the error is returned unchanged.
-func markRefused(err error, asked bool) error {
+func markRefused(err error, uncertain bool) error {
 	p, answered := errors.AsType[*Problem](err)
-	ours := answered && p.Type != typeBlank
-	isClientError := ours && p.Status >= 400 && p.Status < 500
+	fromKeysteward := answered && p.Type != typeBlank
+	isClientError := fromKeysteward && p.Status >= 400 && p.Status < 500
 	definite := isClientError && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)
-	if !asked && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
+	if !uncertain && (definite || errors.Is(err, ErrKeysLost) || errors.Is(err, ErrRequest)) {
 		return refusedError{err}
 	}
 	return err

@@ -138,9 +138,9 @@ func (q *inquiry) takeNext() int64 {
 // a healthy node is asked in time even if the largest minority hangs.
 func (q *inquiry) askNext(ctx context.Context) {
 	p := q.proxy
-	rest := p.tryTime - time.Since(q.began)
+	remaining := p.tryTime - time.Since(q.began)
 	part := p.tryTime / time.Duration(max(2, len(p.nodes)/2))
-	q.send(ctx, q.takeNext(), max(rest, part))
+	q.send(ctx, q.takeNext(), max(remaining, part))
 }
 
 func (q *inquiry) send(ctx context.Context, node int64, silentAfter time.Duration) {

@@ -12,16 +12,16 @@ import (
 // compareKey checks that a key's state agrees with its deposit record and its DepositEvents. The details of the cluster's own
 // deposits are checked separately, by comparison.compareDeposit.
 func (c *comparison) compareKey(key validator.PublicKey, k wire.Key) {
-	d, ours := c.records.Deposits[key]
+	d, hasRecord := c.records.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
 	events := c.events(key)
 	switch {
-	case ours && !onChain(d, c.chain):
+	case hasRecord && !onChain(d, c.chain):
 		if usable {
 			c.addDifference(NotOnChain, key, "the key is %s, but its deposit is on chain %d", k.State, d.ChainID)
 		}
 		c.compareUnrecordedEvents(key, events, false)
-	case ours:
+	case hasRecord:
 		if usable && d.State != wire.DepositStateFinal {
 			c.addDifference(NotPaid, key, "the key is %s, but its deposit is %s", k.State, d.State)
 		}

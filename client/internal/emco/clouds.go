@@ -13,17 +13,17 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	name := from.Metadata.Name
 	address := im.from.DCM + "/projects/" + project + "/logical-clouds/" + name
 	wanted, notes := convertCloud(from)
-	e, had := copyObject(ctx, im, cloudStore{im.to.LogicalClouds(project)}, "cloud", parent{prefix: project + "/"}, name, wanted)
+	e, existing := copyObject(ctx, im, cloudStore{im.to.LogicalClouds(project)}, "cloud", parent{prefix: project + "/"}, name, wanted)
 	if e.Result == Failed {
 		return
 	}
 	in := parent{prefix: e.Name + "/"}
 	switch {
-	case had.Status.Generation != 0:
+	case existing.Status.Generation != 0:
 		// Add nothing to a cloud that Keysteward has already instantiated. The import could otherwise restore a permission
 		// that an operator has removed since.
 		in.closedReason = "the cloud was instantiated here"
-	case had.Spec.Level != "" && (had.Spec.Namespace != wanted.Spec.Namespace || had.Spec.User != wanted.Spec.User):
+	case existing.Spec.Level != "" && (existing.Spec.Namespace != wanted.Spec.Namespace || existing.Spec.User != wanted.Spec.User):
 		in.closedReason = "the cloud has another namespace or user here"
 	default:
 		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))

@@ -20,7 +20,7 @@ type cluster struct {
 }
 
 func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
-	e, had := copyObject(ctx, im, im.to.ClusterProviders(), "provider", parent{}, m.Name, wire.ClusterProvider{Metadata: m})
+	e, existing := copyObject(ctx, im, im.to.ClusterProviders(), "provider", parent{}, m.Name, wire.ClusterProvider{Metadata: m})
 	if e.Result == Failed {
 		return
 	}
@@ -29,7 +29,7 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 	for k := range listObjects[cluster](ctx, im, list) {
 		name := k.Metadata.Name
 		address := list + "/" + name
-		if !im.cluster(ctx, m.Name, had.Status != nil, address, k) {
+		if !im.cluster(ctx, m.Name, existing.Status != nil, address, k) {
 			continue
 		}
 		im.usable[m.Name+"/"+name] = true
@@ -58,9 +58,9 @@ func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool,
 		_, unparsed = kubeconfig.Parse(file)
 	}
 	unusable = cmp.Or(unusable, unparsed)
-	switch had, err := to.Get(ctx, name); {
+	switch existing, err := to.Get(ctx, name); {
 	case err == nil:
-		compareCluster(e, k, server.Server, had)
+		compareCluster(e, k, server.Server, existing)
 	case !client.IsType(err, client.TypeNotFound):
 		im.fail(e, err)
 	case unusable != nil:
@@ -85,13 +85,13 @@ func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) (
 
 // compareCluster compares EMCO's cluster with the registered cluster of the same name. It marks the entry as failed if their
 // API servers differ, because clouds would then be applied to the wrong cluster.
-func compareCluster(e *Entry, k cluster, server string, had wire.KubernetesCluster) {
-	e.compare(withMetadata{k.Metadata}, withMetadata{had.Metadata})
+func compareCluster(e *Entry, k cluster, server string, existing wire.KubernetesCluster) {
+	e.compare(withMetadata{k.Metadata}, withMetadata{existing.Metadata})
 	switch {
 	case server == "":
-		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+had.Status.Server)
-	case server != had.Status.Server && (had.Spec.UserEndpoint == nil || server != *had.Spec.UserEndpoint):
+		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+existing.Status.Server)
+	case server != existing.Status.Server && (existing.Spec.UserEndpoint == nil || server != *existing.Spec.UserEndpoint):
 		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, "+
-			"add its references with keysteward clouds references add", server, had.Status.Server))
+			"add its references with keysteward clouds references add", server, existing.Status.Server))
 	}
 }

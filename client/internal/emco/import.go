@@ -89,26 +89,26 @@ type parent struct {
 // copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is the object's entry in the
 // import report, and had is the existing object, if any. An invalid name sets e.Result to Failed. With any other result, the
 // caller can safely use the name in a URL path.
-func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, had T) {
+func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, existing T) {
 	e = im.add(kind, in.prefix+name)
 	if err := client.CheckObject(kind, name); err != nil {
-		return e.end(Failed, err.Error()), had
+		return e.end(Failed, err.Error()), existing
 	}
-	had, err := to.Get(ctx, name)
+	existing, err := to.Get(ctx, name)
 	switch {
 	case err == nil:
-		return e.compare(wanted, had), had
+		return e.compare(wanted, existing), existing
 	case !client.IsType(err, client.TypeNotFound):
-		return im.fail(e, err), had
+		return im.fail(e, err), existing
 	case in.closedReason != "":
-		return e.end(Differs, "only in EMCO; not added because "+in.closedReason), had
+		return e.end(Differs, "only in EMCO; not added because "+in.closedReason), existing
 	case im.dryRun:
-		return e.end(New), had
+		return e.end(New), existing
 	}
 	if _, err := to.Create(ctx, wanted); err != nil {
-		return im.fail(e, err), had
+		return im.fail(e, err), existing
 	}
-	return e.end(Created), had
+	return e.end(Created), existing
 }
 
 func (im *importer) add(kind, name string) *Entry {

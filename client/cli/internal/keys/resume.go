@@ -97,13 +97,13 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 // resume names the reasons of an account's stop, and ends it. A person is asked if there are several, since she may know of only one.
 func (f *resumeFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount) error {
 	reasons := strings.Split(account.Stop.Reason, "; also: ")
-	asks := len(reasons) > 1 && f.app.ReadsTerminal(cmd.InOrStdin())
-	if asks || !f.Quiet {
+	needsConfirmation := len(reasons) > 1 && f.app.ReadsTerminal(cmd.InOrStdin())
+	if needsConfirmation || !f.Quiet {
 		for _, reason := range reasons {
 			fmt.Fprintln(cmd.ErrOrStderr(), "stopped:", kit.OneLine(reason))
 		}
 	}
-	if asks {
+	if needsConfirmation {
 		const warning = "Resuming ends all these stops, and a deposit cannot be taken back."
 		//nolint:contextcheck // The question uses the command's context.
 		if kit.ConfirmByWord(cmd, warning, "resume", "deposits") != nil {
