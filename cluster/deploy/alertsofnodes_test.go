@@ -143,7 +143,10 @@ func (c *scrapedCluster) voteTwice() {
 	var attesting sync.WaitGroup
 	c.t.Cleanup(attesting.Wait)
 	attesting.Go(func() {
-		for next := slot + chain.SlotsPerEpoch; sleep.For(c.t.Context(), time.Until(chain.Start(next))) == nil; next += chain.SlotsPerEpoch {
+		for next := slot + chain.SlotsPerEpoch; ; next += chain.SlotsPerEpoch {
+			if sleep.For(c.t.Context(), time.Until(chain.Start(next))) != nil {
+				return
+			}
 			_, _ = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(next, 0)) // A failure would show as an alert.
 		}
 	})

@@ -60,7 +60,8 @@ func jobPods(t *testing.T, args ...string) map[string]corev1.PodTemplateSpec {
 func TestJobsNeedNoRoomForAnotherMember(t *testing.T) {
 	t.Parallel()
 	const large = `{"cpu":2,"memory":"4Gi","ephemeral-storage":"9Gi","example.org/tpm":1}`
-	for _, pod := range jobPods(t, "--set=priorityClassName=high", "--set-json", `resources={"requests":`+large+`,"limits":`+large+`}`) {
+	const resources = `resources={"requests":` + large + `,"limits":` + large + `}`
+	for _, pod := range jobPods(t, "--set=priorityClassName=high", "--set-json", resources) {
 		got, err := json.Marshal(pod.Spec.Containers[0].Resources)
 		require.NoError(t, err)
 		require.JSONEq(t, `{"requests": {"cpu": "50m", "memory": "64Mi", "ephemeral-storage": "128Mi"},

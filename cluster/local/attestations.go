@@ -18,7 +18,8 @@ import (
 func (l *launcher) awaitAttestations(ctx context.Context) error {
 	const patienceInEpochs = 4
 	chain := l.config.beacon()
-	limited, cancel := context.WithTimeout(ctx, patienceInEpochs*time.Duration(chain.SlotsPerEpoch*chain.SecondsPerSlot)*time.Second)
+	epoch := time.Duration(chain.SlotsPerEpoch*chain.SecondsPerSlot) * time.Second
+	limited, cancel := context.WithTimeout(ctx, patienceInEpochs*epoch)
 	defer cancel()
 	err := await.Poll(limited, func() (bool, error) { return l.allKeysHadADuty(), nil })
 	for i := 0; err == nil && i < len(l.config.ports.API); i++ {

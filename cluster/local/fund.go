@@ -70,7 +70,8 @@ func fund(ctx context.Context, dir string, eth uint64) (balance string, to commo
 		return "", to, fmt.Errorf("chain at %s: %w", file.Chain.RPC, err)
 	}
 	defer chain.Close()
-	if err := send(ctx, chain, faucet, to, new(big.Int).Mul(new(big.Int).SetUint64(eth), big.NewInt(params.Ether))); err != nil {
+	amount := new(big.Int).Mul(new(big.Int).SetUint64(eth), big.NewInt(params.Ether))
+	if err := send(ctx, chain, faucet, to, amount); err != nil {
 		return "", to, fmt.Errorf("send %d ETH to %s: %w", eth, to, err)
 	}
 	wei, err := chain.BalanceAt(ctx, to, nil)

@@ -122,13 +122,15 @@ var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 // shown in terminals, so neither may contain arbitrary text.
 func (a announcement) check() error {
 	u, err := url.Parse(a.API)
-	if err != nil || len(a.API) > maxURL || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+	if !isHTTP || len(a.API) > maxURL || u.User != nil {
 		return fmt.Errorf("%w: invalid API URL %.100q", errAnnouncement, a.API)
 	}
 	if !strings.HasPrefix(a.ID, a.Name+"-") {
 		return fmt.Errorf("%w: node ID %.100q does not match the name %.100q", errAnnouncement, a.ID, a.Name)
 	}
-	if len(a.Terms) > maxDepositSettings || strings.ContainsFunc(a.Terms, func(r rune) bool { return r < ' ' || r > '~' }) {
+	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(a.Terms) > maxDepositSettings || strings.ContainsFunc(a.Terms, isUnprintable) {
 		return fmt.Errorf("%w: invalid deposit settings %.100q", errAnnouncement, a.Terms)
 	}
 	if _, _, err := net.SplitHostPort(a.Raft); err != nil {

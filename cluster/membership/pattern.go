@@ -77,7 +77,11 @@ func candidatePatterns(base string, f Peer) (list []Pattern) {
 func (p Pattern) Matches(node Peer) bool {
 	base, ordinal, ok := splitOrdinal(node.Name)
 	host, port, err := net.SplitHostPort(node.Raft)
-	return p.known && ok && err == nil && base == p.name && port == p.port && host == p.before+strconv.Itoa(ordinal)+p.after
+	if !p.known || !ok || err != nil {
+		return false
+	}
+	expectedHost := p.before + strconv.Itoa(ordinal) + p.after
+	return base == p.name && port == p.port && host == expectedHost
 }
 
 // MatchesHost reports whether the host fits the pattern for some ordinal.

@@ -111,7 +111,9 @@ func (s bootstrapSurvey) decide() (f bootstrapDecision) {
 			Suffrage: raft.Voter, ID: raft.ServerID(n.id.ID), Address: raft.ServerAddress(n.Raft),
 		})
 	}
-	if replicas := s.replicaCount; replicas.managed && replicas.known && replicas.n > len(list) && !s.hasPattern && f.waiting == "" {
+	replicas := s.replicaCount
+	hasMoreReplicas := replicas.managed && replicas.known && replicas.n > len(list)
+	if hasMoreReplicas && !s.hasPattern && f.waiting == "" {
 		f.waiting = fmt.Sprintf("%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names", replicas.n)
 	}
 	for _, n := range s.others {

@@ -52,8 +52,11 @@ func inputsOf(cmd *cobra.Command) (all []input) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		_, completed := f.Annotations[cobra.BashCompFilenameExt]
 		usage := strings.ReplaceAll(f.Usage, "-file", "")
-		if in := (input{cmd, f.Name, f.Name + f.Usage}); strings.HasPrefix(f.Value.Type(), "string") && !notRead.MatchString(in.String()) &&
-			(completed || f.Name == "seal" || strings.HasSuffix(f.Name, "-file") || fileUsage.MatchString(usage)) {
+		in := input{cmd, f.Name, f.Name + f.Usage}
+		isString := strings.HasPrefix(f.Value.Type(), "string")
+		hasFileName := f.Name == "seal" || strings.HasSuffix(f.Name, "-file")
+		takesFile := completed || hasFileName || fileUsage.MatchString(usage)
+		if isString && takesFile && !notRead.MatchString(in.String()) {
 			all = append(all, in)
 		}
 	})
@@ -145,7 +148,9 @@ func newFileBench(t *testing.T) *fileBench {
 func (b *fileBench) arguments(in input, path string) []string {
 	args := strings.Fields(in.cmd.CommandPath())[1:]
 	for _, word := range strings.Fields(in.cmd.Use)[1:] {
-		switch folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || (in.flag != "" && pathArgument.MatchString(word)); {
+		isOtherPath := in.flag != "" && pathArgument.MatchString(word)
+		folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || isOtherPath
+		switch {
 		case word[0] == '-' || word[0] == '[' || in.flag == "keys-file" || in.cmd.Name() == "exit":
 			return append(args, b.flags(in, path)...)
 		case folder:

@@ -53,7 +53,8 @@ func (o *listenOptions) check() error {
 	}
 	if o.apiAdvertise != "" {
 		u, err := url.Parse(o.apiAdvertise)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+		isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+		if !isHTTP || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 			return fmt.Errorf("--advertise-api %q: expected http://HOST:PORT or https://HOST:PORT", o.apiAdvertise)
 		}
 	}

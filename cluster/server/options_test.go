@@ -460,8 +460,9 @@ func TestUnknownVariablesAreNamedWithoutTheirValues(t *testing.T) {
 }
 
 func TestVariablesOfKubernetesAndOfAllCommandsAreKnown(t *testing.T) { //nolint:paralleltest // it sets variables
+	const names = "SERVICE_HOST SERVICE_PORT SERVICE_PORT_API PORT PORT_8200_TCP PORT_8200_TCP_ADDR"
 	for _, service := range []string{"KEYSTEWARD_", "KEYSTEWARD_LEADER_"} {
-		for _, name := range strings.Fields("SERVICE_HOST SERVICE_PORT SERVICE_PORT_API PORT PORT_8200_TCP PORT_8200_TCP_ADDR") {
+		for _, name := range strings.Fields(names) {
 			t.Setenv(service+name, "tcp://127.0.0.1:8200")
 		}
 	}

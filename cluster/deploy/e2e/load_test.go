@@ -75,7 +75,8 @@ var failoverLines = regexp.MustCompile(`(?m)^(\S+) .*(?:leader refuses connectio
 // logFailover logs when the next leader began its election and its session. All nodes have this machine's clock.
 func (s *kubeCluster) logFailover(t *testing.T, next corev1.Pod, killed time.Time) {
 	t.Helper()
-	for _, m := range failoverLines.FindAllStringSubmatch(s.kubectl(t, "logs", next.Name, "-n", system, "--timestamps"), -1) {
+	log := s.kubectl(t, "logs", next.Name, "-n", system, "--timestamps")
+	for _, m := range failoverLines.FindAllStringSubmatch(log, -1) {
 		if at, err := time.Parse(time.RFC3339Nano, m[1]); err == nil && at.After(killed) {
 			t.Logf("%v after the kill: %s", at.Sub(killed).Round(time.Millisecond), m[0])
 		}

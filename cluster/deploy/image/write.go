@@ -45,7 +45,8 @@ func writeDocker(path string, img v1.Image, tags []name.Tag) (string, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, f := range files {
-		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: 0o644, Size: int64(len(f.data)), Typeflag: tar.TypeReg}); err != nil {
+		header := &tar.Header{Name: f.name, Mode: 0o644, Size: int64(len(f.data)), Typeflag: tar.TypeReg}
+		if err := w.WriteHeader(header); err != nil {
 			return "", fmt.Errorf("%s: %w", path, err)
 		}
 		if _, err := w.Write(f.data); err != nil {

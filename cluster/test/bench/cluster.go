@@ -135,7 +135,8 @@ func (c *localCluster) leader(ctx context.Context) (leaderProcess, error) {
 	}
 	for _, n := range f.Nodes {
 		var status wire.Cluster
-		if code, err := c.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status); err != nil || code != http.StatusOK {
+		code, err := c.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status)
+		if err != nil || code != http.StatusOK {
 			continue
 		}
 		for _, l := range f.Nodes {

@@ -39,7 +39,8 @@ func compareWithEtcd(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	if _, err := leader.call(nodeRequest{Op: "create-keys", Servers: inside.servers, Keys: comparisonKeys}); err != nil {
+	create := nodeRequest{Op: "create-keys", Servers: inside.servers, Keys: comparisonKeys}
+	if _, err := leader.call(create); err != nil {
 		return err
 	}
 	return b.withPool(ctx, func(c *localCluster) ([]figure, error) {
@@ -61,7 +62,9 @@ func compareWithEtcd(ctx context.Context, b *bench) error {
 type loadFunc func(ctx context.Context, clients int) (figure, error)
 
 func (e *etcdComparison) loads(ctx context.Context, rounds int) ([]figure, error) {
-	if _, err := e.local.call(ctx, "POST", e.leaderAPI(ctx)+"/v1/allocations", allocationRequest(readPod, 1), nil); err != nil {
+	allocations := e.leaderAPI(ctx) + "/v1/allocations"
+	request := allocationRequest(readPod, 1)
+	if _, err := e.local.call(ctx, "POST", allocations, request, nil); err != nil {
 		return nil, err
 	}
 	kinds := [][]loadFunc{

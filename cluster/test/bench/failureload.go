@@ -135,7 +135,8 @@ func (c *linkedCluster) proposeAll(
 	}
 	all.Wait()
 	for i, key := range keys {
-		if slices.ContainsFunc(c.proxies, func(p *signerProxy) bool { return p.address == key.proxy && p.node == leader }) {
+		usesLeader := func(p *signerProxy) bool { return p.address == key.proxy && p.node == leader }
+		if slices.ContainsFunc(c.proxies, usesLeader) {
 			atLeader = max(atLeader, took[i])
 		} else {
 			atFollowers = max(atFollowers, took[i])

@@ -84,7 +84,8 @@ func (l *httpClients) work(conn net.Conn, kind, pod string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := h.timed(h.request(http.MethodDelete, "/v1/allocations/bench/"+pod+"?fence="+fence, ""), http.StatusNoContent); err != nil {
+		release := h.request(http.MethodDelete, "/v1/allocations/bench/"+pod+"?fence="+fence, "")
+		if _, err := h.timed(release, http.StatusNoContent); err != nil {
 			return err
 		}
 	}

@@ -119,7 +119,8 @@ func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []fsmpb.Body {
 		request := &fsmpb.SigningRequest{Attestation: vote, AttestationSlot: slot}
 		var ofPod *fsmpb.KeysOfPod
 		for _, pubkey := range part {
-			if holder := k.View().Key(pubkey).GetHolder(); ofPod == nil || holder.GetName() != ofPod.GetPod().GetName() {
+			holder := k.View().Key(pubkey).GetHolder()
+			if ofPod == nil || holder.GetName() != ofPod.GetPod().GetName() {
 				ofPod = &fsmpb.KeysOfPod{Pod: holder}
 				request.Signers = append(request.Signers, ofPod)
 			}

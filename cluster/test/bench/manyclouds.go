@@ -135,7 +135,9 @@ func (m *manyClouds) withdraw(ctx context.Context, name string) error {
 }
 
 func (m *manyClouds) drift(ctx context.Context, name string) error {
-	if err := m.kube.RbacV1().RoleBindings(name).DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
+	bindings := m.kube.RbacV1().RoleBindings(name)
+	err := bindings.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
+	if err != nil {
 		return err
 	}
 	return m.awaitBindings(ctx, name, 1, idlePause)

@@ -44,7 +44,8 @@ func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) 
 	state.Clock = func() int64 { return time.Now().UnixMilli() }
 	state.RaiseFeatureLevel()
 	k := newKeyCommands(state, keys)
-	if err := errors.Join(initState(ctx, k), k.send(ctx, externalPool(benchPool, 0), externalPool("other", 0))); err != nil {
+	pools := []fsmpb.Body{externalPool(benchPool, 0), externalPool("other", 0)}
+	if err := errors.Join(initState(ctx, k), k.send(ctx, pools...)); err != nil {
 		return nil, err
 	}
 	for _, step := range life(k) {

@@ -219,7 +219,8 @@ func (p *podBench) deleteAll(ctx context.Context, n int) ([]time.Duration, error
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-			if err := p.kubernetes.CoreV1().Pods(benchNamespace).Delete(ctx, podName(i), metav1.DeleteOptions{}); err != nil {
+			pods := p.kubernetes.CoreV1().Pods(benchNamespace)
+			if err := pods.Delete(ctx, podName(i), metav1.DeleteOptions{}); err != nil {
 				return fmt.Errorf("delete: %w", err)
 			}
 			select {

@@ -137,7 +137,11 @@ func (s *sharedPods) keysOf(ctx context.Context, proxy string) (keys []string, e
 
 // runClient polls the keys once per slot, and then asks for all attestations of that slot at once.
 func (s *sharedPods) runClient(ctx context.Context, proxy string, offset time.Duration) {
-	for slot := s.chain.Slot(time.Now()) + 1; sleep.For(ctx, time.Until(s.chain.Start(slot).Add(offset))) == nil; slot++ {
+	for slot := s.chain.Slot(time.Now()) + 1; ; slot++ {
+		due := s.chain.Start(slot).Add(offset)
+		if sleep.For(ctx, time.Until(due)) != nil {
+			return
+		}
 		keys, err := s.keysOf(ctx, proxy)
 		if err != nil {
 			s.record(nil, 1, err)

@@ -237,8 +237,8 @@ func (s *signingBench) elected(ctx context.Context) bool {
 	}
 	for _, n := range f.Nodes {
 		var status wire.Cluster
-		if code, err := s.cluster.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status); err == nil && code == http.StatusOK &&
-			status.Leader != "" {
+		code, err := s.cluster.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status)
+		if err == nil && code == http.StatusOK && status.Leader != "" {
 			return true
 		}
 	}

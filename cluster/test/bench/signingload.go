@@ -98,7 +98,8 @@ func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, d
 	for worker := range workers {
 		all.Go(func() {
 			var err error
-			for i := next.Add(1) - 1; err == nil && i < int64(len(list)) && time.Since(begin) < duration; i = next.Add(1) - 1 {
+			hasWork := func(i int64) bool { return i < int64(len(list)) && time.Since(begin) < duration }
+			for i := next.Add(1) - 1; err == nil && hasWork(i); i = next.Add(1) - 1 {
 				asked := time.Now()
 				err = p.sign(ctx, list[i])
 				if err == nil {

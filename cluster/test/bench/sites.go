@@ -25,7 +25,8 @@ func measureSites(ctx context.Context, b *bench) (err error) {
 	}
 	b.figures = append(b.figures, epoch...)
 	logProgress("  lost sites")
-	if err := b.add(c.measure(ctx, b.failovers, failure{"the leader's site is lost", c.isolate, outageLoad})); err != nil {
+	leaderLost := failure{"the leader's site is lost", c.isolate, outageLoad}
+	if err := b.add(c.measure(ctx, b.failovers, leaderLost)); err != nil {
 		return err
 	}
 	// The loss of a follower needs fewer runs, because it involves no election and so no random timeout.

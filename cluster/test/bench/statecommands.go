@@ -48,7 +48,9 @@ func createKeys(ctx context.Context, n proposer, keys, keysPerPod int) error {
 func allocateNewKeys(ctx context.Context, n proposer, keys, keysPerPod int) error {
 	for from := 0; from < keys; from += keysPerCommand {
 		pod := fmt.Sprintf("chunk-%d", from)
-		if err := allocateBatch(ctx, n, pod, min(keysPerCommand, keys-from), keysPerPod > 0 && from < keys/10*9, keysPerPod); err != nil {
+		count := min(keysPerCommand, keys-from)
+		inPods := keysPerPod > 0 && from < keys/10*9
+		if err := allocateBatch(ctx, n, pod, count, inPods, keysPerPod); err != nil {
 			return fmt.Errorf("%w: %d of %d keys: %w", errState, from, keys, err)
 		}
 	}

@@ -51,8 +51,8 @@ func Await(tab context.Context, expression string) error {
 
 // SignIn submits the sign-in form that the tab shows.
 func SignIn(tab context.Context, token string) error {
-	if _, err := Evaluate[bool](tab, fmt.Sprintf(`document.forms[0].token.value = %q, document.forms[0].requestSubmit(), true`,
-		token)); err != nil {
+	const submit = `document.forms[0].token.value = %q, document.forms[0].requestSubmit(), true`
+	if _, err := Evaluate[bool](tab, fmt.Sprintf(submit, token)); err != nil {
 		return fmt.Errorf("sign in: %w", err)
 	}
 	return Await(tab, `document.querySelector(".menu")`)

@@ -169,7 +169,8 @@ func (b *tab) allViews() map[string]string {
 	all := maps.Clone(views)
 	b.open("/assignments?by=key")
 	for _, name := range []string{"key", "pod"} {
-		if path := b.value(`document.querySelector('#keys a[href^="/ui/` + name + `?"]')?.getAttribute("href") ?? ""`); path != "" {
+		link := `document.querySelector('#keys a[href^="/ui/` + name + `?"]')`
+		if path := b.value(link + `?.getAttribute("href") ?? ""`); path != "" {
 			all[name] = path
 		}
 	}

@@ -21,7 +21,10 @@ var alarmCauses = map[string]func(faultKind) bool{
 		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)
 	},
 	attention.MemberSlowDisk.Code(): func(k faultKind) bool {
-		return k.loops || slices.Contains([]string{"slow-log", "hung-log", "all-disks-slow", "slow-election", "starve", "starve-all"}, k.name)
+		causes := []string{
+			"slow-log", "hung-log", "all-disks-slow", "slow-election", "starve", "starve-all",
+		}
+		return k.loops || slices.Contains(causes, k.name)
 	},
 }
 

@@ -167,7 +167,8 @@ func (r *dutyRecord) judge() dutyVerdict {
 func (r *dutyRecord) judgeDuty(d dutyRequest, v *dutyVerdict) {
 	window := span{d.began, d.began.Add(dutyWindow)}
 	active, unhealthy := r.activeIn(window)
-	tolerable := len(active) == 1 && slices.ContainsFunc(r.tolerable, func(s span) bool { return s.overlap(window) == dutyWindow })
+	coversWindow := func(s span) bool { return s.overlap(window) == dutyWindow }
+	tolerable := len(active) == 1 && slices.ContainsFunc(r.tolerable, coversWindow)
 	if unhealthy > minority(r.nodes) && !tolerable {
 		v.noMajority++
 		return

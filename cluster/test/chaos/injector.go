@@ -113,7 +113,9 @@ func (t *injector) awaitRecovery(ctx context.Context, s plannedFault, members []
 	for _, member := range members {
 		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return t.cluster.ready(ctx, member) })
 		if errors.Is(err, errUnhealthy) {
-			t.fail(s, overdueError(fmt.Sprintf("%s is not ready %s after the fault", faults.NodeName(member), healthTime)))
+			name := faults.NodeName(member)
+			text := fmt.Sprintf("%s is not ready %s after the fault", name, healthTime)
+			t.fail(s, overdueError(text))
 		}
 	}
 }

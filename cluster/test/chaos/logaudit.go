@@ -142,8 +142,10 @@ func (r *replay) note(entry []byte, results []fsm.Result) {
 func replayDifferences(view *fsm.View, state nodeState) (found []string) {
 	for _, k := range state.Keys {
 		row := view.Key(common.FromHex(k.Pubkey))
-		//nolint:gosec // small
-		if row == nil || k.State != keyStateOf(row) || k.Fence != int64(row.GetFence()) || k.Holder.PodUID != row.GetHolder().GetUid() {
+		sameState := row != nil && k.State == keyStateOf(row)
+		sameFence := k.Fence == int64(row.GetFence()) //nolint:gosec // small
+		sameHolder := k.Holder.PodUID == row.GetHolder().GetUid()
+		if !sameState || !sameFence || !sameHolder {
 			found = append(found, fmt.Sprintf("the nodes have %s in state %s, held by %q at fence %d, the replayed log has %v",
 				k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
 		}

@@ -111,7 +111,9 @@ func (p *pod) obtain(ctx context.Context, uid string, keys int64) *history.Holdi
 // confirmPredecessor lets an operator confirm that an earlier pod with this name has stopped. Its
 // request may have been applied late.
 func (p *pod) confirmPredecessor(ctx context.Context, uid string) {
-	if o := p.read(ctx, p.anyNode(), p.name, history.Read); o.Outcome == history.Done && o.Held != nil && o.Held.UID != uid && !o.Held.Proven {
+	o := p.read(ctx, p.anyNode(), p.name, history.Read)
+	hasPredecessor := o.Outcome == history.Done && o.Held != nil && o.Held.UID != uid
+	if hasPredecessor && !o.Held.Proven {
 		p.release(ctx, p.anyNode(), p.name, o.Held.UID, o.Held.Fence, true)
 	}
 }

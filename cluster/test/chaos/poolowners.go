@@ -173,8 +173,8 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 		//nolint:gosec // positive
 		Credentials: validator.Credentials(common.FromHex(file.WithdrawalCredentials)), AmountGwei: uint64(file.AmountGwei),
 	}
-	if d.Credentials != validator.AddressCredentials(common.HexToAddress(ledger.Pools()[ledger.External].WithdrawalAddress)) ||
-		d.Verify(devchain.ForkVersion) != nil {
+	owner := common.HexToAddress(ledger.Pools()[ledger.External].WithdrawalAddress)
+	if d.Credentials != validator.AddressCredentials(owner) || d.Verify(devchain.ForkVersion) != nil {
 		o.found = append(o.found, fmt.Sprintf("wrong deposit data: %+v", file))
 	}
 	late := time.Now().Add(randomDuration(r, latePayment))
@@ -200,7 +200,8 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 func (o *poolOwners) forge(d validator.DepositData) validator.Signature {
 	for n := len(o.files) - 1; n < 2*len(o.files)+100; n++ {
 		//nolint:gosec // not negative
-		if secret, err := o.seed.SigningKey(fsm.FirstOfferedIndex + uint64(n)); err == nil && secret.PublicKey() == d.PublicKey {
+		secret, err := o.seed.SigningKey(fsm.FirstOfferedIndex + uint64(n))
+		if err == nil && secret.PublicKey() == d.PublicKey {
 			return secret.Sign(d.SigningRoot(devchain.ForkVersion))
 		}
 	}
@@ -226,7 +227,8 @@ func (o *poolOwners) repair(ctx context.Context, operator *client.Client) error 
 	const path = "/v1/pools/" + ledger.External + "/registrations"
 	for chunk := range slices.Chunk(files, 100) {
 		var answer wire.Registered
-		if err := o.toLeader(ctx, http.MethodPost, path, wire.Registration{Deposits: chunk}, &answer); err != nil || len(answer.Missing) > 0 {
+		err := o.toLeader(ctx, http.MethodPost, path, wire.Registration{Deposits: chunk}, &answer)
+		if err != nil || len(answer.Missing) > 0 {
 			return cmp.Or(err, fmt.Errorf("not registered: %v", answer.Missing))
 		}
 	}

@@ -99,14 +99,20 @@ func (p *proxiedPod) start(ctx context.Context, s *testCluster, firstNode int) e
 // startProxy gives the pod a token of its own, so that it shares no limit with the clients that misbehave.
 func (p *proxiedPod) startProxy(ctx context.Context, s *testCluster, firstNode int) error {
 	token := filepath.Join(s.dir, p.name+".token")
-	if out, err := s.Nodes.Keysteward(ctx, "tokens", "create", p.name, "--pod", p.name, "--namespace", namespace, "--pool", "default",
-		"--max-keys", strconv.Itoa(proxiedKeys), "--out", token); err != nil {
+	createArgs := []string{
+		"create", p.name, "--pod", p.name, "--namespace", namespace, "--pool", "default",
+		"--max-keys", strconv.Itoa(proxiedKeys), "--out", token,
+	}
+	if out, err := s.Nodes.Keysteward(ctx, "tokens", createArgs...); err != nil {
 		return fmt.Errorf("token of %s: %w: %s", p.name, err, out)
 	}
 	signers := s.Nodes.Signers()
 	signers = slices.Concat(signers[firstNode:], signers[:firstNode])
-	if _, err := s.Nodes.Program(ctx, p.name, s.keysteward, "signer-proxy", "--signer", strings.Join(signers, ","), "--token-file", token,
-		"--ca-file", s.Nodes.CA(), "--pod-uid", p.uid, "--listen", "127.0.0.1:0", "--verbose"); err != nil {
+	proxyArgs := []string{
+		"signer-proxy", "--signer", strings.Join(signers, ","), "--token-file", token,
+		"--ca-file", s.Nodes.CA(), "--pod-uid", p.uid, "--listen", "127.0.0.1:0", "--verbose",
+	}
+	if _, err := s.Nodes.Program(ctx, p.name, s.keysteward, proxyArgs...); err != nil {
 		return err
 	}
 	var listening []string

@@ -74,7 +74,8 @@ func (c *keyCustody) importNew(ctx context.Context) (validator.PublicKey, error)
 func (c *keyCustody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
 	delete(c.users, pubkey)
 	return c.repeat(ctx, "import", func() error {
-		if _, err := c.operator.Pool(custodyPool).ImportKeys(ctx, []*validator.SecretKey{c.secrets[pubkey]}, nil); err != nil {
+		secrets := []*validator.SecretKey{c.secrets[pubkey]}
+		if _, err := c.operator.Pool(custodyPool).ImportKeys(ctx, secrets, nil); err != nil {
 			return err
 		}
 		key, err := c.operator.Key(ctx, pubkey)

@@ -101,7 +101,10 @@ func (x *restoreRound) run(ctx context.Context) error {
 		return err
 	}
 	if err := x.repeat(ctx, "backup", func() error {
-		return x.operator.Backup(ctx, false, func(string) (io.Writer, error) { x.backup.Reset(); return &x.backup, nil })
+		return x.operator.Backup(ctx, false, func(string) (io.Writer, error) {
+			x.backup.Reset()
+			return &x.backup, nil
+		})
 	}); err != nil {
 		return err
 	}
@@ -136,7 +139,8 @@ func (x *restoreRound) survive(ctx context.Context, how incident) error {
 		return err
 	}
 	x.clients.owners.restores.Add(1)
-	if err := x.repeat(ctx, "repair of pools", func() error { return x.clients.owners.repair(ctx, x.operator) }); err != nil {
+	repairPools := func() error { return x.clients.owners.repair(ctx, x.operator) }
+	if err := x.repeat(ctx, "repair of pools", repairPools); err != nil {
 		return err
 	}
 	if err := x.repeat(ctx, "end of the hold", func() error { return x.resumePayments(ctx) }); err != nil {
@@ -286,7 +290,8 @@ func (x *restoreRound) restore(ctx context.Context) error {
 
 // confirm returns when validators sign again.
 func (x *restoreRound) confirm(ctx context.Context) error {
-	if err := x.repeat(ctx, "confirmation", func() error { return x.operator.ConfirmRestore(ctx, x.last.Number, false) }); err != nil {
+	confirm := func() error { return x.operator.ConfirmRestore(ctx, x.last.Number, false) }
+	if err := x.repeat(ctx, "confirmation", confirm); err != nil {
 		return err
 	}
 	if err := x.clients.awaitSignatures(ctx); err != nil {

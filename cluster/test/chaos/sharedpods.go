@@ -171,7 +171,8 @@ func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) b
 	}
 	var share wire.PoolShare
 	if status := p.post(ctx, r, &share); status != http.StatusOK {
-		mayHaveJoined := state == wire.PoolPodReportStateClientUp && (status == 0 || status >= http.StatusInternalServerError)
+		outcomeUnknown := status == 0 || status >= http.StatusInternalServerError
+		mayHaveJoined := state == wire.PoolPodReportStateClientUp && outcomeUnknown
 		p.unanswered = p.unanswered || mayHaveJoined
 		return false
 	}
@@ -222,7 +223,11 @@ func (s *sharedPods) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
 	slot := s.validators.chain.Slot(time.Now()) + 1
 	lacks := ""
-	if err := await.For(ctx, healthTime, errCopies, func() bool { lacks = s.missingCopies(slot); return lacks == "" }); err != nil {
+	hasAllCopies := func() bool {
+		lacks = s.missingCopies(slot)
+		return lacks == ""
+	}
+	if err := await.For(ctx, healthTime, errCopies, hasAllCopies); err != nil {
 		return fmt.Errorf("%w: %s", err, lacks)
 	}
 	return nil

@@ -80,8 +80,9 @@ func lastError(tail string) string {
 	last := ""
 	for line := range strings.Lines(tail) {
 		line = strings.TrimSpace(line) // LogTail indents lines
-		if strings.Contains(line, "level=ERROR") || strings.Contains(line, "panic:") || strings.HasPrefix(line, "keysteward") ||
-			strings.HasPrefix(line, "Error") {
+		isLogged := strings.Contains(line, "level=ERROR") || strings.Contains(line, "panic:")
+		isPrinted := strings.HasPrefix(line, "keysteward") || strings.HasPrefix(line, "Error")
+		if isLogged || isPrinted {
 			last = line
 		}
 	}

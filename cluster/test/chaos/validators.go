@@ -97,10 +97,12 @@ func (v *validators) run(ctx context.Context, p *pod) {
 func (v *validators) awaitSigning(ctx context.Context) error {
 	asked := v.asked.Load()
 	signed := v.signed.Load()
-	if err := await.For(ctx, healthTime, errNoKeys, func() bool { return v.asked.Load() > asked+signerPods }); err != nil {
+	hasAsked := func() bool { return v.asked.Load() > asked+signerPods }
+	if err := await.For(ctx, healthTime, errNoKeys, hasAsked); err != nil {
 		return err
 	}
-	if err := await.For(ctx, workTime, errNoSignatures, func() bool { return v.signed.Load() > signed+signerPods }); err != nil {
+	hasSigned := func() bool { return v.signed.Load() > signed+signerPods }
+	if err := await.For(ctx, workTime, errNoSignatures, hasSigned); err != nil {
 		return fmt.Errorf("%w: %d of %d requests got a new signature", err, v.signed.Load()-signed, v.asked.Load()-asked)
 	}
 	return nil

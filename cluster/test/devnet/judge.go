@@ -63,7 +63,9 @@ func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 			failures = append(failures, fmt.Errorf("%s: no attestation can be judged: use an idle machine or a longer SLOT", name))
 		}
 		if len(s.missed) > 0 {
-			failures = append(failures, fmt.Errorf("%s: missed %d duties, first %+v", name, len(s.missed), s.missed[:min(len(s.missed), 8)]))
+			firstMissed := s.missed[:min(len(s.missed), 8)]
+			err := fmt.Errorf("%s: missed %d duties, first %+v", name, len(s.missed), firstMissed)
+			failures = append(failures, err)
 		}
 	}
 	fmt.Fprintf(out, "%-32s %v\n", fmt.Sprintf("all, in %d of %d slots", count, total), tally(judged, j.covers("")))
@@ -90,7 +92,9 @@ func (j *Judge) names() (names []string) {
 func (j *Judge) covers(name string) func(Duty) bool {
 	return func(d Duty) bool {
 		return slices.ContainsFunc(j.shifts, func(s Shift) bool {
-			return (name == "" || s.Name == name) && s.From <= d.Slot && d.Slot < s.To && slices.Contains(s.Validators, d.Validator)
+			isSelected := name == "" || s.Name == name
+			inShift := s.From <= d.Slot && d.Slot < s.To
+			return isSelected && inShift && slices.Contains(s.Validators, d.Validator)
 		})
 	}
 }

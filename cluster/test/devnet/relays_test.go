@@ -91,7 +91,8 @@ func startBeaconRelay(t *testing.T, beaconAPI string) *beaconRelay {
 		case state == syncing && r.URL.Path == "/eth/v1/node/syncing":
 			_, _ = io.WriteString(w, `{"data":{"head_slot":"0","is_syncing":true}}`)
 			return false
-		case state == withholding && r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/execution_payload_envelopes"):
+		case state == withholding && r.Method == http.MethodPost &&
+			strings.HasSuffix(r.URL.Path, "/execution_payload_envelopes"):
 			return false
 		case state == misdirecting:
 			r.Body = io.NopCloser(bytes.NewReader(regexp.MustCompile("(?i)"+poolRecipient).ReplaceAll(body, []byte(otherRecipient))))

@@ -131,7 +131,8 @@ func (d *cloudTest) requireRecoveryFromDenial() {
 func (d *cloudTest) requestOf(cloud string) (newest signing.CertificateSigningRequest) {
 	d.t.Helper()
 	for _, r := range requestsIn(d.t, d.kubernetes[0]) {
-		if r.Annotations["keysteward.io/logical-cloud"] == cloud && !r.CreationTimestamp.Before(&newest.CreationTimestamp) {
+		isOfCloud := r.Annotations["keysteward.io/logical-cloud"] == cloud
+		if isOfCloud && !r.CreationTimestamp.Before(&newest.CreationTimestamp) {
 			newest = r
 		}
 	}

@@ -73,7 +73,8 @@ func (l *launcher) awaitOtherLeader(t *testing.T, than int) (leader int) {
 			if leader == than {
 				continue
 			}
-			if answer, _ := l.read(leader, "/v1/cluster"); json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(leader)+"-") {
+			answer, _ := l.read(leader, "/v1/cluster")
+			if json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(leader)+"-") {
 				return true
 			}
 		}

@@ -88,7 +88,8 @@ func requireWaitReasonIsReported(t *testing.T, l *launcher) {
 		for _, url := range l.APIs() {
 			_, metrics := ask(t, http.MethodGet, url+"/metrics", "", "text/plain", nil)
 			for line := range strings.Lines(string(metrics)) {
-				if strings.HasPrefix(line, "keysteward_deposits_waiting{") && strings.Contains(line, "chain-unreachable") {
+				isWaiting := strings.HasPrefix(line, "keysteward_deposits_waiting{")
+				if isWaiting && strings.Contains(line, "chain-unreachable") {
 					return strings.HasSuffix(strings.TrimSpace(line), " 1")
 				}
 			}

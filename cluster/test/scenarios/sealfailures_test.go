@@ -150,7 +150,8 @@ func (d *sealTest) leader() (index int, term int64) {
 		for i, url := range d.APIs() {
 			status, answer := ask(d.t, http.MethodGet, url+"/v1/cluster", d.ViewerToken(), asJSON, nil)
 			var c wire.Cluster
-			if status == http.StatusOK && json.Unmarshal(answer, &c) == nil && strings.HasPrefix(c.Leader, nodeName(i)+"-") {
+			answered := status == http.StatusOK && json.Unmarshal(answer, &c) == nil
+			if answered && strings.HasPrefix(c.Leader, nodeName(i)+"-") {
 				index = i
 				term = c.Term
 				return true

@@ -370,8 +370,9 @@ func pack(t *testing.T, dir, archive string) {
 	compressed, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(window))
 	require.NoError(t, err)
 	out := tar.NewWriter(compressed)
+	omitted := []string{"log", "lock", "cluster.json"}
 	require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() || d.Name() == "log" || d.Name() == "lock" || d.Name() == "cluster.json" {
+		if err != nil || !d.Type().IsRegular() || slices.Contains(omitted, d.Name()) {
 			return err
 		}
 		name, err := filepath.Rel(dir, path)

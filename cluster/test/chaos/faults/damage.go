@@ -229,7 +229,8 @@ func newestSnapshot(folder string) (path string, err error) {
 	var newest [3]uint64
 	for _, p := range list {
 		var id [3]uint64
-		if n, _ := fmt.Sscanf(filepath.Base(p), "%d-%d-%d", &id[0], &id[1], &id[2]); n == len(id) && slices.Compare(id[:], newest[:]) > 0 {
+		n, _ := fmt.Sscanf(filepath.Base(p), "%d-%d-%d", &id[0], &id[1], &id[2])
+		if n == len(id) && slices.Compare(id[:], newest[:]) > 0 {
 			path = p
 			newest = id
 		}

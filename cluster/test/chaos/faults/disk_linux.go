@@ -80,7 +80,12 @@ const tmpfsMagic = 0x01021994
 func onMemory(folder string) error {
 	var inside, outside unix.Stat_t
 	var s unix.Statfs_t
-	if err := errors.Join(unix.Statfs(folder, &s), unix.Stat(folder, &inside), unix.Stat(filepath.Dir(folder), &outside)); err != nil {
+	err := errors.Join(
+		unix.Statfs(folder, &s),
+		unix.Stat(folder, &inside),
+		unix.Stat(filepath.Dir(folder), &outside),
+	)
+	if err != nil {
 		return fmt.Errorf("disk of %s: %w", folder, err)
 	}
 	if s.Type != tmpfsMagic || inside.Dev == outside.Dev {

@@ -120,8 +120,9 @@ func (l *Links) Refuse(a, b int) (undo func()) {
 func (l *Links) RefusedBy(member int, from, until time.Time) (callers int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	inPeriod := func(t time.Time) bool { return t.After(from) && t.Before(until) }
 	for d, times := range l.refused {
-		if d.to == member && slices.ContainsFunc(times, func(t time.Time) bool { return t.After(from) && t.Before(until) }) {
+		if d.to == member && slices.ContainsFunc(times, inPeriod) {
 			callers++
 		}
 	}
@@ -233,8 +234,9 @@ func (l *Links) change(how func()) {
 
 // await waits until these directions are open for a connection that was opened in the direction call.
 func (l *Links) await(call direction, needed ...direction) error {
+	isBlocked := func(d direction) bool { return l.blocked[d] > 0 }
 	return l.awaitState(func() bool {
-		return l.blockedCalls[call] == 0 && !slices.ContainsFunc(needed, func(d direction) bool { return l.blocked[d] > 0 })
+		return l.blockedCalls[call] == 0 && !slices.ContainsFunc(needed, isBlocked)
 	})
 }
 

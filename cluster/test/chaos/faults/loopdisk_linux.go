@@ -138,7 +138,8 @@ func mountLoop(ctx context.Context, folder string, memory *os.File) (unmount fun
 		return nil, err
 	}
 	unmount = func() error { return errors.Join(input.Close(), cleaner.Wait()) }
-	if err := unix.Mount(device.Name(), folder, "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC|unix.MS_NOATIME, ""); err != nil {
+	const mountFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME
+	if err := unix.Mount(device.Name(), folder, "ext4", mountFlags, ""); err != nil {
 		_ = unmount() // This only ends the cleaner, because nothing is mounted.
 		return nil, err
 	}

@@ -23,7 +23,8 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 	for _, s := range changes {
 		var paid []payment
 		for _, p := range a.ledger.payments {
-			if slices.ContainsFunc(s.Attempts, func(attempt wire.Attempt) bool { return attempt.TxHash == p.hash.Hex() }) {
+			isPayment := func(attempt wire.Attempt) bool { return attempt.TxHash == p.hash.Hex() }
+			if slices.ContainsFunc(s.Attempts, isPayment) {
 				paid = append(paid, p)
 				a.changed[p.hash] = true
 			}
