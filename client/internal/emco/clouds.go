@@ -18,12 +18,14 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 		return
 	}
 	in := parent{prefix: e.Name + "/"}
+	spec := existing.Spec
+	differs := spec.Namespace != wanted.Spec.Namespace || spec.User != wanted.Spec.User
 	switch {
 	case existing.Status.Generation != 0:
 		// Add nothing to a cloud that Keysteward has already instantiated. The import could otherwise restore a permission
 		// that an operator has removed since.
 		in.closedReason = "the cloud was instantiated here"
-	case existing.Spec.Level != "" && (existing.Spec.Namespace != wanted.Spec.Namespace || existing.Spec.User != wanted.Spec.User):
+	case spec.Level != "" && differs:
 		in.closedReason = "the cloud has another namespace or user here"
 	default:
 		e.Notes = slices.Concat(e.Notes, notes, im.stateNotes(ctx, project, address, wanted))

@@ -87,10 +87,11 @@ func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) (
 // API servers differ, because clouds would then be applied to the wrong cluster.
 func compareCluster(e *Entry, k cluster, server string, existing wire.KubernetesCluster) {
 	e.compare(withMetadata{k.Metadata}, withMetadata{existing.Metadata})
+	isUserEndpoint := existing.Spec.UserEndpoint != nil && server == *existing.Spec.UserEndpoint
 	switch {
 	case server == "":
 		e.Notes = append(e.Notes, "EMCO gave no API server to compare with "+existing.Status.Server)
-	case server != existing.Status.Server && (existing.Spec.UserEndpoint == nil || server != *existing.Spec.UserEndpoint):
+	case server != existing.Status.Server && !isUserEndpoint:
 		e.end(Failed, fmt.Sprintf("its API server is %s in EMCO, but %s here: if it is the same cluster, "+
 			"add its references with keysteward clouds references add", server, existing.Status.Server))
 	}

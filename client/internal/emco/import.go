@@ -87,7 +87,7 @@ type parent struct {
 }
 
 // copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is the object's entry in the
-// import report, and had is the existing object, if any. An invalid name sets e.Result to Failed. With any other result, the
+// import report, and existing is the object that Keysteward has, if any. An invalid name sets e.Result to Failed. With any other result, the
 // caller can safely use the name in a URL path.
 func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, existing T) {
 	e = im.add(kind, in.prefix+name)
