@@ -114,7 +114,8 @@ func (t *cloudTask) waitForCertificates(ctx context.Context) {
 	defer cancel()
 	for ctx.Err() == nil {
 		view, row, _, ok := t.current()
-		if !ok || row.GetPem() != "" || row.GetCode() != "" || row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED {
+		notNeeded := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
+		if !ok || row.GetPem() != "" || row.GetCode() != "" || notNeeded {
 			break
 		}
 		view.WatchClouds().Wait(ctx.Done())

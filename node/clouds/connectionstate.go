@@ -171,7 +171,8 @@ func (w *clusterWorker) setUnreachable(c *clusterConnection, why reason) {
 	if w.connState.unreachable.code != why.code {
 		w.log.Warn("cluster unreachable", "code", why.code, "reason", why.detail)
 	}
-	if w.connState.unreachable.code != why.code || !bytes.Equal(w.connState.triedKubeconfig, w.connState.latestKubeconfig) {
+	isNewKubeconfig := !bytes.Equal(w.connState.triedKubeconfig, w.connState.latestKubeconfig)
+	if w.connState.unreachable.code != why.code || isNewKubeconfig {
 		w.connState.wakeAll()
 	}
 	w.connState.ready = false

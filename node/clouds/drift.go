@@ -277,7 +277,8 @@ func (d *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 		if d.usedNamespaces[n.Name] || n.DeletionTimestamp != nil || d.mayHaveBeenKept(n) {
 			continue
 		}
-		if _, err := d.worker.releaseNamespace(ctx, d.c, n.Name); err != nil && explain(err).code != CodeNamespaceTerminating {
+		_, err := d.worker.releaseNamespace(ctx, d.c, n.Name)
+		if err != nil && explain(err).code != CodeNamespaceTerminating {
 			errs = append(errs, err)
 		}
 	}

@@ -55,7 +55,8 @@ func newKeyGenerator(c *Controller, s Session, owned *sync.WaitGroup) *keyGenera
 func (k *keyGenerator) generateMissing(ctx context.Context, view *fsm.View) {
 	for row := range view.AllOpenCertificates() {
 		cloud := cloudOf(view, row)
-		if row.GetRemoving() || cloud.GetKey() != nil || !fsm.IsUp(cloud) || row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_WANTED {
+		isWanted := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
+		if row.GetRemoving() || cloud.GetKey() != nil || !fsm.IsUp(cloud) || !isWanted {
 			continue
 		}
 		id := keyIDOf(cloud)

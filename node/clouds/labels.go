@@ -32,7 +32,8 @@ func isNamespaceRemark(remark string) bool {
 }
 
 func (o fieldOwners) imported() bool {
-	return len(o.others) > 0 && !slices.ContainsFunc(o.others, func(m string) bool { return m != managerRsync && m != managerImported })
+	isThirdParty := func(m string) bool { return m != managerRsync && m != managerImported }
+	return len(o.others) > 0 && !slices.ContainsFunc(o.others, isThirdParty)
 }
 
 // takeOverLabels changes or removes the namespace labels that EMCO had set, so that they match the desired labels in the map

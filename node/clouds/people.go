@@ -131,7 +131,8 @@ func (r accountRequest) applyMember(ctx context.Context, account string) error {
 	meta := kubeclient.ApplyMeta{Name: account, Namespace: AccountNamespace, Labels: who.Labels(), Annotations: who.Annotations()}
 	meta.Labels[certificate.LabelTeam] = teamLabel(r.view, r.row)
 	maps.Copy(meta.Annotations, r.person.annotations(r.worker.cfg.Now()))
-	if err := r.c.applyAccount(ctx, kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "ServiceAccount", meta)); err != nil {
+	object := kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "ServiceAccount", meta)
+	if err := r.c.applyAccount(ctx, object); err != nil {
 		return fmt.Errorf("apply service account %s: %w", account, err)
 	}
 	return nil

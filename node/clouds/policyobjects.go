@@ -160,9 +160,15 @@ func (p *policyObject) matches(found metav1.Object) bool {
 }
 
 func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
-	return len(have) == 1 && slices.Equal(have[0].APIGroups, p.rule.APIGroups) && slices.Equal(have[0].Resources, p.rule.Resources) &&
-		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) &&
-		len(have[0].NonResourceURLs) == 0
+	if len(have) != 1 {
+		return false
+	}
+	rule := have[0]
+	return slices.Equal(rule.APIGroups, p.rule.APIGroups) &&
+		slices.Equal(rule.Resources, p.rule.Resources) &&
+		slices.Equal(rule.Verbs, p.rule.Verbs) &&
+		slices.Equal(rule.ResourceNames, p.rule.ResourceNames) &&
+		len(rule.NonResourceURLs) == 0
 }
 
 // coversRights reports whether a role or binding in the cluster is certain to allow nothing that p does not. It ignores subjects.

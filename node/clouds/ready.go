@@ -46,7 +46,8 @@ func repairFails(main *fsmpb.Certificate) bool {
 // AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only Keysteward's own access.
 func AdmitsUsers(k *fsmpb.KubernetesCluster) bool {
 	code := k.GetHealth().GetCode()
-	return code != CodeUnreachable && code != CodeAuthority && code != CodeLoginFailed && !RefusesUsers(k) && !IsUntried(k)
+	isFailing := code == CodeUnreachable || code == CodeAuthority || code == CodeLoginFailed
+	return !isFailing && !RefusesUsers(k) && !IsUntried(k)
 }
 
 // RefusesUsers reports whether a cluster has answered, and the kubeconfigs of users are known to be useless there.

@@ -161,7 +161,11 @@ func reasonOfStatus(err error, status apierrors.APIStatus) reason {
 
 // isUnreachable reports whether the problem makes the whole cluster unusable.
 func (r reason) isUnreachable() bool {
-	return r.code == CodeUnreachable || r.code == CodeAuthority || r.code == CodeUnauthorized || r.code == CodeOtherCluster
+	switch r.code {
+	case CodeUnreachable, CodeAuthority, CodeUnauthorized, CodeOtherCluster:
+		return true
+	}
+	return false
 }
 
 // mainError picks one error from a list. It prefers an error that makes the whole cluster unusable, and otherwise returns

@@ -71,7 +71,9 @@ func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now tim
 // wantsObjects reports whether the latest revision of a logical cloud's objects, such as quotas and roles, still has to be
 // applied to the Kubernetes cluster that row tracks.
 func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {
-	return !row.GetRemoving() && row.GetApplied() < row.GetWanted() && cloud.GetGeneration() == row.GetGeneration() && fsm.IsUp(cloud)
+	isBehind := row.GetApplied() < row.GetWanted()
+	sameGeneration := cloud.GetGeneration() == row.GetGeneration()
+	return !row.GetRemoving() && isBehind && sameGeneration && fsm.IsUp(cloud)
 }
 
 // wantsRemoval reports whether the cloud has stopped using the row's cluster, and its objects there still have to be

@@ -135,7 +135,8 @@ func (it *rsyncIteration) installLimit(ctx context.Context, c *rsync.Context, na
 func (it *rsyncIteration) replaceBlocked(ctx context.Context) {
 	for _, c := range it.blocked {
 		_, kind, _ := strings.Cut(c.Resources[0], "+")
-		for _, r := range slices.DeleteFunc(it.cluster.Records(), func(r rsync.Record) bool { return !it.isReplaceable(&r, c) || !r.Has(kind) }) {
+		isUnsuitable := func(r rsync.Record) bool { return !it.isReplaceable(&r, c) || !r.Has(kind) }
+		for _, r := range slices.DeleteFunc(it.cluster.Records(), isUnsuitable) {
 			if it.err != nil {
 				return
 			}

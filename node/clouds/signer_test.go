@@ -32,7 +32,9 @@ func (s *scene) approved(but string) *certificates.CertificateSigningRequest {
 			metav1.ListOptions{LabelSelector: ownerSelector(s.id())})
 		require.NoError(s.t, err)
 		for i := range list.Items {
-			if list.Items[i].Name != but && len(list.Items[i].Status.Conditions) > 0 && len(list.Items[i].Status.Certificate) == 0 {
+			status := list.Items[i].Status
+			awaitsSigner := len(status.Conditions) > 0 && len(status.Certificate) == 0
+			if list.Items[i].Name != but && awaitsSigner {
 				found = &list.Items[i]
 			}
 		}

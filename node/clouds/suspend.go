@@ -95,7 +95,8 @@ func (c *Controller) deleteSuspendedAccounts(ctx context.Context, s *Sweep, note
 	left := w.onlySuspended(accounts)
 	s.Deleted = max(0, len(before)-len(left))
 	if len(left) > 0 {
-		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "not deleted yet: %s", format.Plural(len(left), "service account")))
+		count := format.Plural(len(left), "service account")
+		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "not deleted yet: %s", count))
 	}
 	w.awaitReapplied(ctx)
 	return nil

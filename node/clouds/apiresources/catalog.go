@@ -68,5 +68,6 @@ func Parse(clusterRoles []string, responses ...[]byte) (*Catalog, error) {
 }
 
 func (r servedResource) hasName(name string) bool {
-	return name == r.Resource || name == r.Singular || slices.Contains(r.ShortNames, name) || name == r.Resource+"."+r.group
+	names := []string{r.Resource, r.Singular, r.Resource + "." + r.group}
+	return slices.Contains(names, name) || slices.Contains(r.ShortNames, name)
 }

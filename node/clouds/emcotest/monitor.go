@@ -107,8 +107,11 @@ func (m *Monitor) Report(ctx context.Context, name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	list, err := m.kube.Resource(requests).List(ctx, metav1.ListOptions{LabelSelector: label + "=" + name})
+	if err != nil || len(list.Items) == 0 {
+		return
+	}
 	csr := &certificates.CertificateSigningRequest{}
-	if err != nil || len(list.Items) == 0 || runtime.DefaultUnstructuredConverter.FromUnstructured(list.Items[0].Object, csr) != nil {
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(list.Items[0].Object, csr) != nil {
 		return
 	}
 	entries := []*certificates.CertificateSigningRequest{csr}

@@ -88,8 +88,9 @@ func (c *Client) Forget(ctx context.Context, request string) error {
 // List returns the tracked CSRs, with only their names, labels and creation times.
 func (c *Client) List(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
 	var bundles metav1.PartialObjectMetadataList
-	if err := decode(c.request(http.MethodGet).SpecificallyVersionedParams(&o, metav1.ParameterCodec, metav1.SchemeGroupVersion).Do(ctx),
-		&bundles); err != nil {
+	request := c.request(http.MethodGet).
+		SpecificallyVersionedParams(&o, metav1.ParameterCodec, metav1.SchemeGroupVersion)
+	if err := decode(request.Do(ctx), &bundles); err != nil {
 		return nil, err
 	}
 	list := &certificates.CertificateSigningRequestList{ListMeta: bundles.ListMeta}

@@ -26,7 +26,10 @@ func (s Status) Find(w certificate.Wanted) *certificates.CertificateSigningReque
 	found.UID = w.UID
 	for _, raw := range s.Requests {
 		var entry certificates.CertificateSigningRequest
-		if json.Unmarshal(raw, &entry) != nil || entry.Name != w.Name || !bytes.Equal(entry.Spec.Request, found.Spec.Request) {
+		if json.Unmarshal(raw, &entry) != nil {
+			continue
+		}
+		if entry.Name != w.Name || !bytes.Equal(entry.Spec.Request, found.Spec.Request) {
 			continue
 		}
 		if progress := len(entry.Status.Conditions) + len(entry.Status.Certificate); progress > best {

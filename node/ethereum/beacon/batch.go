@@ -71,9 +71,13 @@ func (c *Controller) retireFrontRun(
 		pubkey := validator.PublicKey(k.GetPubkey())
 		d := view.Deposit(k.GetPubkey())
 		var actual beaconapi.Bytes32
-		if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != c.cfg.Network.ChainID || k.GetReturned() ||
-			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED ||
-			actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
+		isFinal := d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL
+		onThisChain := d.GetChainId() == c.cfg.Network.ChainID
+		isRetired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
+		if !isFinal || !onThisChain || k.GetReturned() || isRetired {
+			continue
+		}
+		if actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
 			continue
 		}
 		ours := validator.Credentials(d.GetCredentials())

@@ -136,7 +136,8 @@ func addValidators(
 
 func detailsOf(v beaconapi.Validator) (*Validator, error) {
 	credentials, err := hex.DecodeString(strings.TrimPrefix(v.Validator.WithdrawalCredentials, "0x"))
-	if v.Balance == nil || v.Validator.ActivationEpoch == nil || err != nil || len(credentials) != len(validator.Credentials{}) {
+	hasCredentials := err == nil && len(credentials) == len(validator.Credentials{})
+	if v.Balance == nil || v.Validator.ActivationEpoch == nil || !hasCredentials {
 		return nil, fmt.Errorf("validator %s: missing or invalid field", v.Validator.Pubkey)
 	}
 	return &Validator{
@@ -194,7 +195,9 @@ func readRules(ctx context.Context, c *beaconapi.Client) (Rules, error) {
 	}
 	d := answer.Data
 	version, err := hex.DecodeString(strings.TrimPrefix(d.CapellaForkVersion, "0x"))
-	if err != nil || len(version) != 4 || d.CommitteePeriod == nil || d.SeedLookahead == nil || d.WithdrawalDelay == nil {
+	hasVersion := err == nil && len(version) == 4
+	hasDelays := d.CommitteePeriod != nil && d.SeedLookahead != nil && d.WithdrawalDelay != nil
+	if !hasVersion || !hasDelays {
 		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", c.Origin)
 	}
 	return Rules{

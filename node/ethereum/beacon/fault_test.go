@@ -17,7 +17,10 @@ import (
 func refusing(status int, bad ...[]byte) func(*server) {
 	return func(s *server) {
 		s.Intercept = func(q beacontest.Request) beacontest.Answer {
-			if slices.ContainsFunc(bad, func(b []byte) bool { return slices.Contains(q.Keys, validator.PublicKey(b)) }) {
+			isRequested := func(b []byte) bool {
+				return slices.Contains(q.Keys, validator.PublicKey(b))
+			}
+			if slices.ContainsFunc(bad, isRequested) {
 				return beacontest.Refusal(status)
 			}
 			return beacontest.Answer{}

@@ -156,7 +156,8 @@ func minHeadNumber(view *fsm.View, chainID uint64) (number uint64) {
 // the replicated state, and the block that includes the newest final deposit.
 func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Status) []finalizedBlock {
 	var blocks []finalizedBlock
-	if b := view.Meta().GetFinalBlock(); b.GetChainId() == chainID && bytes.Equal(b.GetGenesisHash(), s.Genesis.Hash[:]) {
+	b := view.Meta().GetFinalBlock()
+	if b.GetChainId() == chainID && bytes.Equal(b.GetGenesisHash(), s.Genesis.Hash[:]) {
 		blocks = append(blocks, finalizedBlock{number: b.GetNumber(), hash: common.Hash(b.GetHash()), reason: "which was final"})
 	}
 	if d := m.newestFinal(view, chainID); d != nil {

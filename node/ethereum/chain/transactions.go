@@ -71,7 +71,8 @@ func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transact
 			Input hexutil.Bytes   `json:"input"`
 		} `json:"transactions"`
 	}
-	if err := c.All(ctx, rpc.BatchElem{Method: "eth_getBlockByHash", Args: []any{hash, true}, Result: &block}); err != nil {
+	getBlock := rpc.BatchElem{Method: "eth_getBlockByHash", Args: []any{hash, true}, Result: &block}
+	if err := c.All(ctx, getBlock); err != nil {
 		return nil, err
 	}
 	if block == nil || block.Transactions == nil {
@@ -98,7 +99,9 @@ func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transact
 // examine finds out whether a transaction went to a contract, and whether that took its value.
 func (c *Client) examine(ctx context.Context, hash common.Hash, tx *Transaction) error {
 	var code hexutil.Bytes
-	if err := c.All(ctx, rpc.BatchElem{Method: "eth_getCode", Args: []any{common.Address(tx.To), "latest"}, Result: &code}); err != nil {
+	to := common.Address(tx.To)
+	getCode := rpc.BatchElem{Method: "eth_getCode", Args: []any{to, "latest"}, Result: &code}
+	if err := c.All(ctx, getCode); err != nil {
 		return err
 	}
 	tx.ToContract = len(code) > 0
@@ -108,7 +111,10 @@ func (c *Client) examine(ctx context.Context, hash common.Hash, tx *Transaction)
 	var receipt *struct {
 		Status hexutil.Uint64 `json:"status"`
 	}
-	if err := c.All(ctx, rpc.BatchElem{Method: "eth_getTransactionReceipt", Args: []any{hash}, Result: &receipt}); err != nil {
+	getReceipt := rpc.BatchElem{
+		Method: "eth_getTransactionReceipt", Args: []any{hash}, Result: &receipt,
+	}
+	if err := c.All(ctx, getReceipt); err != nil {
 		return err
 	}
 	if receipt == nil {

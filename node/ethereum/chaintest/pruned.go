@@ -35,7 +35,8 @@ func (c Call) isBefore(block uint64) bool {
 	var number hexutil.Uint64
 	switch c.Method {
 	case "eth_getLogs":
-		return json.Unmarshal(c.Params[0], &filter) == nil && filter.FromBlock != nil && uint64(*filter.FromBlock) < block
+		hasStart := json.Unmarshal(c.Params[0], &filter) == nil && filter.FromBlock != nil
+		return hasStart && uint64(*filter.FromBlock) < block
 	case "eth_getBlockByNumber":
 		return json.Unmarshal(c.Params[0], &number) == nil && number > 0 && uint64(number) < block
 	}

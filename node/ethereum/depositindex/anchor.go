@@ -117,7 +117,8 @@ func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (c
 		return at, nil
 	}
 	var logs chain.Logs
-	if err := c.Batch(ctx, []rpc.BatchElem{x.getEvents(at.number-min(at.number, lookBack-1), at.number, &logs)}); err != nil {
+	from := at.number - min(at.number, lookBack-1)
+	if err := c.Batch(ctx, []rpc.BatchElem{x.getEvents(from, at.number, &logs)}); err != nil {
 		return at, err
 	}
 	for _, log := range logs {

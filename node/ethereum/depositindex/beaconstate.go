@@ -91,7 +91,10 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 	}
 	var byHash, block *chain.Block
 	if number == 0 {
-		if err := c.All(ctx, rpc.BatchElem{Method: "eth_getBlockByHash", Args: []any{common.Hash(hash), false}, Result: &byHash}); err != nil {
+		getBlock := rpc.BatchElem{
+			Method: "eth_getBlockByHash", Args: []any{common.Hash(hash), false}, Result: &byHash,
+		}
+		if err := c.All(ctx, getBlock); err != nil {
 			return nil, err
 		}
 	}

@@ -108,7 +108,9 @@ func (v *fileVerifier) meta() (root uint64, err error) {
 		}
 		h := fnv.New64a()
 		_, _ = h.Write(m[:56])
-		if tx := binary.LittleEndian.Uint64(m[48:]); h.Sum64() == binary.LittleEndian.Uint64(m[56:]) && (!found || tx > newest) {
+		tx := binary.LittleEndian.Uint64(m[48:])
+		isIntact := h.Sum64() == binary.LittleEndian.Uint64(m[56:])
+		if isIntact && (!found || tx > newest) {
 			found = true
 			newest = tx
 			v.pageSize = size

@@ -146,7 +146,9 @@ func (it *depositIteration) recordFinal(ctx context.Context) error {
 	}
 	genesis := it.chain.Genesis.Hash
 	old := view.Meta().GetFinalBlock()
-	if old.GetChainId() == it.cfg.Network.ChainID && bytes.Equal(old.GetGenesisHash(), genesis[:]) && final < old.GetNumber()+finalInterval {
+	sameChain := old.GetChainId() == it.cfg.Network.ChainID &&
+		bytes.Equal(old.GetGenesisHash(), genesis[:])
+	if sameChain && final < old.GetNumber()+finalInterval {
 		return nil
 	}
 	var now *chain.Block

@@ -24,8 +24,15 @@ const maxLosses = 3
 // chooseKeys returns the keys whose deposits should be signed in this iteration. It takes the oldest planned deposits first, as
 // many as the limits allow. It returns no keys while a check of the account, the chain or the settings fails.
 func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
-	if w := cmp.Or(it.checkHealth(), it.checkNonces(), it.stoppedReason(view), it.checkSettings(view), it.checkSeedUse()); w != nil {
-		return nil, w
+	obstacle := cmp.Or(
+		it.checkHealth(),
+		it.checkNonces(),
+		it.stoppedReason(view),
+		it.checkSettings(view),
+		it.checkSeedUse(),
+	)
+	if obstacle != nil {
+		return nil, obstacle
 	}
 	if it.isNonceUnsafe(view) {
 		return nil, nil
@@ -95,9 +102,11 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, coun
 // isNonceUnsafe reports whether it is unsafe to use the funding account's next nonce. That is the case if a restore has
 // left the nonce uncertain, or if an earlier step of this iteration has found a transaction that it cannot account for.
 func (it *depositIteration) isNonceUnsafe(view *fsm.View) bool {
-	return it.account(view).GetUnsettled() || slices.ContainsFunc(it.reasons, func(w *waiting.Reason) bool {
-		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing)
-	})
+	isUnexplained := func(w *waiting.Reason) bool {
+		isMissing := w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing
+		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || isMissing)
+	}
+	return it.account(view).GetUnsettled() || slices.ContainsFunc(it.reasons, isUnexplained)
 }
 
 // freeSlots returns how many more deposits can be in flight, which means signed and not yet included.

@@ -52,7 +52,8 @@ func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit
 // key, but the beacon chain skips a first deposit whose signature is invalid.
 func (it *depositIteration) firstValidDeposit(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
 	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
-	for _, e := range slices.CompactFunc(events, func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }) {
+	sameBlock := func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }
+	for _, e := range slices.CompactFunc(events, sameBlock) {
 		logs, err := it.depositsOf(ctx, e.Place)
 		if err != nil {
 			return nil, err

@@ -47,8 +47,11 @@ func (it *depositIteration) generate(ctx context.Context) error {
 		it.addReason(seedMissing())
 		return nil
 	}
-	if err := it.setSpareKeys(ctx); err != nil || missingKeys(it.session.View()) == 0 || it.cfg.Off || it.session.View().RestoreOpen() {
+	if err := it.setSpareKeys(ctx); err != nil {
 		return err
+	}
+	if missingKeys(it.session.View()) == 0 || it.cfg.Off || it.session.View().RestoreOpen() {
+		return nil
 	}
 	if it.cfg.Configured() && !it.isSeedSearched(it.session.View(), nil) {
 		return nil // Wait until searchSeed has found the seed's existing deposits. It then calls generate.
@@ -69,7 +72,8 @@ func (it *depositIteration) generate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys})); err != nil {
+		command := fsmpb.NewCommand(&fsmpb.GenerateKeys{FirstIndex: first, Pubkeys: pubkeys})
+		if _, err := it.session.Propose(ctx, command); err != nil {
 			return fmt.Errorf("add %d keys from index %d: %w", n, first, err)
 		}
 		generated += n

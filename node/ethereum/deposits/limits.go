@@ -27,10 +27,12 @@ func (it *depositIteration) depositsLeftToday(view *fsm.View) (left int, limitRe
 	}
 	var times []uint64
 	for d := range view.SignedToday() {
-		times = append(times, slices.Repeat([]uint64{d.GetSignedAtMs()}, it.toDepositCount(it.amountOf(view.Key(d.GetPubkey()))))...)
+		count := it.toDepositCount(it.amountOf(view.Key(d.GetPubkey())))
+		times = append(times, slices.Repeat([]uint64{d.GetSignedAtMs()}, count)...)
 	}
 	for s := range view.TopUpsToday() {
-		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, it.toDepositCount(s.GetOperation().GetAmountGwei()))...)
+		count := it.toDepositCount(s.GetOperation().GetAmountGwei())
+		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, count)...)
 	}
 	slices.Sort(times)
 	// The limit applies to a sliding window of one day. Find the deposit that must leave the window for the count to fall

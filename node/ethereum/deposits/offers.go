@@ -171,8 +171,9 @@ func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.Fou
 // credentials that the payer was asked to use.
 func (it *depositIteration) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := it.session.View()
-	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {
-		e.Credentials = validator.Credentials(t.GetCredentials())
+	offer := view.TermsOf(view.Key(e.Key[:]))
+	if offer != nil && validator.Credentials(offer.GetCredentials()).CanBecome(e.Credentials) {
+		e.Credentials = validator.Credentials(offer.GetCredentials())
 	}
 	return stakeOf(e)
 }

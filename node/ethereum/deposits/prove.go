@@ -94,7 +94,8 @@ func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (e
 	if err := it.client.All(ctx, calls...); err != nil {
 		return e, err
 	}
-	if len(e.nonces) > 0 || slices.ContainsFunc(claims, func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }) {
+	claimsFinal := func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }
+	if len(e.nonces) > 0 || slices.ContainsFunc(claims, claimsFinal) {
 		// Update the index first, because a reorg may have happened since its last update.
 		err := it.readEvents(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
@@ -201,8 +202,10 @@ func (it *depositIteration) neverIncluded(ctx context.Context, d *fsmpb.Deposit)
 // isAttempt reports whether the cluster signed the transaction tx for this deposit. That includes earlier transactions that
 // were given up as lost.
 func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
-	return slices.ContainsFunc(d.GetAttempts(), func(a *fsmpb.Attempt) bool { return bytes.Equal(a.GetTxHash(), tx[:]) }) ||
-		slices.ContainsFunc(d.GetLosses(), func(l *fsmpb.Loss) bool { return bytes.Equal(l.GetTxHash(), tx[:]) })
+	isCurrent := func(a *fsmpb.Attempt) bool { return bytes.Equal(a.GetTxHash(), tx[:]) }
+	isLost := func(l *fsmpb.Loss) bool { return bytes.Equal(l.GetTxHash(), tx[:]) }
+	return slices.ContainsFunc(d.GetAttempts(), isCurrent) ||
+		slices.ContainsFunc(d.GetLosses(), isLost)
 }
 
 func lostReason(c claim) string {

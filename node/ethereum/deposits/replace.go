@@ -59,7 +59,9 @@ func (it *depositIteration) stuckTransactions() []transaction {
 	floor := new(big.Int).Add(it.chain.Head.BaseFee.ToInt(), big.NewInt(minTip))
 	for _, d := range pendingTransactions(it.session.View()) {
 		last := d.GetAttempts()[len(d.GetAttempts())-1]
-		if !it.isOwnTransaction(d) || last.GetNonce() < it.chain.latest || head < last.GetHeadBlock()+it.cfg.ReplaceAfter {
+		isNonceUsed := last.GetNonce() < it.chain.latest
+		isRecent := head < last.GetHeadBlock()+it.cfg.ReplaceAfter
+		if !it.isOwnTransaction(d) || isNonceUsed || isRecent {
 			continue
 		}
 		if last.GetNonce() == it.chain.latest || new(big.Int).SetUint64(last.GetFeeCapWei()).Cmp(floor) < 0 {

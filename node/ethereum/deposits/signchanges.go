@@ -61,8 +61,17 @@ func (it *depositIteration) expireChanges(ctx context.Context) error {
 func (it *depositIteration) signChanges(ctx context.Context) error {
 	view := it.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
-	if len(planned) == 0 || it.isNonceUnsafe(view) ||
-		cmp.Or(it.checkHealth(), it.checkNonces(), it.stoppedReason(view), it.checkForks(view), it.compareSettings(view)) != nil {
+	if len(planned) == 0 || it.isNonceUnsafe(view) {
+		return nil
+	}
+	obstacle := cmp.Or(
+		it.checkHealth(),
+		it.checkNonces(),
+		it.stoppedReason(view),
+		it.checkForks(view),
+		it.compareSettings(view),
+	)
+	if obstacle != nil {
 		return nil //nolint:nilerr // chooseKeys adds the reason
 	}
 	for _, s := range planned {
@@ -146,7 +155,8 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 	}
 	// Check the validator that receives the stake. In a consolidation, that is the target validator. The withdrawal
 	// credentials stored in s can be used for the target too, because source and target have the same owner.
-	if _, err := it.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
+	credentials := validator.Credentials(s.GetCredentials())
+	if _, err := it.StakePlanner().CheckReceiver(view, s.GetOperation(), credentials); err != nil {
 		return err
 	}
 	if s.GetOperation().GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {

@@ -32,7 +32,8 @@ func (it *depositIteration) reportStatus(ctx context.Context) error {
 	old := it.session.View().DepositStatus()
 	since := it.cfg.Now().Sub(it.statusReportedAt)
 	sameCode := old.GetCode() == string(now.Code)
-	if sameCode && (old.GetDetail() == now.Detail || since < detailInterval) && !fundsChanged(old.GetFunds(), funds, since) {
+	detailIsDue := old.GetDetail() != now.Detail && since >= detailInterval
+	if sameCode && !detailIsDue && !fundsChanged(old.GetFunds(), funds, since) {
 		return nil
 	}
 	if err := it.setStatus(ctx, now, funds); err != nil {

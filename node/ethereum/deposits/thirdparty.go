@@ -142,7 +142,9 @@ func (it *depositIteration) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 // paidByUs reports whether the cluster can account for a deposit event. That is the case if the event comes from the
 // cluster's own deposit or top-up for the key, or if it is the existing deposit with which the key was adopted.
 func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
-	if s := k.GetAdopted(); common.BytesToHash(s.GetTxHash()) == (common.Hash{}) && at.BlockNumber <= s.GetBlockNumber() {
+	adopted := k.GetAdopted()
+	lacksHash := common.BytesToHash(adopted.GetTxHash()) == common.Hash{}
+	if lacksHash && at.BlockNumber <= adopted.GetBlockNumber() {
 		// The key's existing deposit was found in the beacon state, which has no transaction hashes. So every event up to the
 		// recorded block counts as that deposit.
 		return true
@@ -200,7 +202,8 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
 		// Retire the key if the third party front-ran the cluster's own deposit, although that deposit is already final.
 		// Earlier Keysteward versions marked a front-run deposit as final without retiring its key.
-		if d := it.session.View().Deposit(f.key[:]); f.signedWithKey && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+		d := it.session.View().Deposit(f.key[:])
+		if f.signedWithKey && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			if err := it.retireFrontRun(ctx, d); err != nil {
 				return err
 			}

@@ -54,7 +54,8 @@ func (it *depositIteration) watch(ctx context.Context) error {
 func (it *depositIteration) observe(ctx context.Context, found []*fsmpb.Observation) error {
 	for chunk := range slices.Chunk(found, observationChunk) {
 		reachObserving(chunk)
-		if _, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: chunk})); err != nil {
+		command := fsmpb.NewCommand(&fsmpb.ObserveDeposits{Observations: chunk})
+		if _, err := it.session.Propose(ctx, command); err != nil {
 			return fmt.Errorf("record %d observations of deposits: %w", len(chunk), err)
 		}
 		reachObserved(chunk)

@@ -18,7 +18,11 @@ import (
 // its transaction is sent again after a reorg.
 func (it *depositIteration) watchChanges(ctx context.Context) error {
 	for _, s := range changesIn(it.view, fsmpb.StakeChange_STATE_PENDING) {
-		if !it.isForThisChain(s) || s.GetAttempts()[0].GetNonce() >= it.chain.nextNonces[common.Address(s.GetAccount())] {
+		if !it.isForThisChain(s) {
+			continue
+		}
+		nextNonce := it.chain.nextNonces[common.Address(s.GetAccount())]
+		if s.GetAttempts()[0].GetNonce() >= nextNonce {
 			continue
 		}
 		outcome, err := it.outcomeOf(ctx, s)
@@ -58,8 +62,11 @@ func (it *depositIteration) includedOutcome(ctx context.Context, r *chain.Receip
 		return nil, nil
 	}
 	var block *chain.Block
-	if err := it.client.All(ctx, chain.GetBlock(number, &block)); err != nil || block == nil || block.Hash != r.BlockHash {
+	if err := it.client.All(ctx, chain.GetBlock(number, &block)); err != nil {
 		return nil, err
+	}
+	if block == nil || block.Hash != r.BlockHash {
+		return nil, nil
 	}
 	outcome := &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_FINAL, TxHash: r.TxHash[:], BlockNumber: number}
 	if r.Status != 1 {
@@ -84,8 +91,11 @@ func (it *depositIteration) unknownOutcome(ctx context.Context, s *fsmpb.StakeCh
 		return nil, nil
 	}
 	var final hexutil.Uint64
-	if err := it.client.All(ctx, chain.GetNonce(account, it.chain.Final, &final)); err != nil || uint64(final) <= nonce {
+	if err := it.client.All(ctx, chain.GetNonce(account, it.chain.Final, &final)); err != nil {
 		return nil, err
+	}
+	if uint64(final) <= nonce {
+		return nil, nil
 	}
 	return &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_UNKNOWN, Reason: w.Detail}, nil
 }

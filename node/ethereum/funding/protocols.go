@@ -157,8 +157,9 @@ func refusalIn(err error) error {
 	var body struct {
 		Error *refusal `json:"error"`
 	}
-	if h, ok := errors.AsType[rpc.HTTPError](err); ok && h.StatusCode == http.StatusBadRequest && json.Unmarshal(h.Body, &body) == nil &&
-		body.Error != nil {
+	h, ok := errors.AsType[rpc.HTTPError](err)
+	isBadRequest := ok && h.StatusCode == http.StatusBadRequest
+	if isBadRequest && json.Unmarshal(h.Body, &body) == nil && body.Error != nil {
 		return body.Error
 	}
 	return err

@@ -75,7 +75,8 @@ func (s *Shares) withoutKeys(pool *fsmpb.Pool, reason string) Share {
 // fixedShare answers the report of a pod that has a fixed allocation of keys instead of being in a shared pool.
 func (s *Shares) fixedShare(view *fsm.View, r *Report) (Share, error) {
 	a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName())
-	if a.GetPod().GetUid() != r.Pod.GetUid() || !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+	isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	if a.GetPod().GetUid() != r.Pod.GetUid() || !a.GetRemote() || !isHeld {
 		return Share{}, &fsm.Refusal{Code: fsm.NotHolder, Detail: fmt.Sprintf("the pod with UID %s has no keys with the remote signer: "+
 			"run keysteward allocate --remote-signer, or name a shared pool with --pool", r.Pod.GetUid())}
 	}

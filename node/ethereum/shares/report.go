@@ -63,7 +63,8 @@ func PoolOfPod(view *fsm.View, p *fsmpb.Pod) (pool string, serves bool) {
 		return view.PoolName(m.GetPool()), true
 	}
 	a := view.Allocation(p.GetNamespace(), p.GetName())
-	return view.PoolName(a.GetPool()), a.GetPod().GetUid() == p.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	return view.PoolName(a.GetPool()), isHeld && a.GetPod().GetUid() == p.GetUid()
 }
 
 // Joins reports whether the report asks to join a pool. It does not check whether the pod has already joined.

@@ -130,8 +130,9 @@ func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod
 	copies := int(pool.GetSettings().GetCopies())
 	groups := pool.GetSettings().GetGroups()
 	ready := slices.DeleteFunc(slices.Clone(pods), func(m *fsmpb.PoolPod) bool { return !isReady(m) })
-	if old != nil && old.copies == copies && slices.Equal(old.groups, groups) && slices.EqualFunc(old.ready, ready, sameAssignmentInputs) &&
-		slices.EqualFunc(old.keys, keys, bytes.Equal) {
+	sameSettings := old != nil && old.copies == copies && slices.Equal(old.groups, groups)
+	samePods := sameSettings && slices.EqualFunc(old.ready, ready, sameAssignmentInputs)
+	if samePods && slices.EqualFunc(old.keys, keys, bytes.Equal) {
 		return old
 	}
 	t := assignKeys(keys, ready, copies, groups)

@@ -122,7 +122,11 @@ func (t *podTracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*podRecord, resu
 }
 
 func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
-	return view.Pause(fsm.PodTarget(m.GetPod())) != nil || view.Pause(fsm.PodInPoolTarget(m.GetPod(), view.PoolName(m.GetPool()))) != nil
+	if view.Pause(fsm.PodTarget(m.GetPod())) != nil {
+		return true
+	}
+	inPool := fsm.PodInPoolTarget(m.GetPod(), view.PoolName(m.GetPool()))
+	return view.Pause(inPool) != nil
 }
 
 // recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group fields.

@@ -110,7 +110,8 @@ func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, e
 	if l.View().RestoreOpen() {
 		return nil, &fsm.Refusal{Code: fsm.RestoreUnconfirmed, Detail: restoreIsOpen}
 	}
-	if by != nil && l.changes.Take(by.GetMethod()+" "+by.GetCredential(), p.GetNamespace(), p.GetName(), time.Now()) > 0 {
+	caller := by.GetMethod() + " " + by.GetCredential()
+	if by != nil && l.changes.Take(caller, p.GetNamespace(), p.GetName(), time.Now()) > 0 {
 		return nil, &fsm.Refusal{
 			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", p.FullName()),
 		}

@@ -343,8 +343,9 @@ func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) er
 func (s *Signer) PublicKeys(p *fsmpb.Pod) []validator.PublicKey {
 	view := s.node.View()
 	keys := s.shares.Of(view.PoolPod(p))
-	if a := view.Allocation(p.GetNamespace(), p.GetName()); keys == nil && a.GetPod().GetUid() == p.GetUid() && a.GetRemote() &&
-		a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+	a := view.Allocation(p.GetNamespace(), p.GetName())
+	isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	if keys == nil && a.GetPod().GetUid() == p.GetUid() && a.GetRemote() && isHeld {
 		keys = a.GetKeys()
 	}
 	list := make([]validator.PublicKey, len(keys))

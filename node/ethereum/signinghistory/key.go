@@ -78,7 +78,11 @@ func (k *Key) add(d keyJSON, raw []byte) error {
 }
 
 func hasValues(records []map[string]any, i int) bool {
-	return i >= len(records) || slices.ContainsFunc(slices.Collect(maps.Values(records[i])), func(value any) bool { return value != nil })
+	if i >= len(records) {
+		return true
+	}
+	values := slices.Collect(maps.Values(records[i]))
+	return slices.ContainsFunc(values, func(value any) bool { return value != nil })
 }
 
 func (k *Key) addBlock(b Block) {

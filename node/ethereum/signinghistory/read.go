@@ -152,7 +152,8 @@ func (r *reader) lineOf(err error) int {
 		// that failed is still at the start of the unread input, so parse it with a new decoder to get a correct offset. If
 		// that succeeds, the error was a missing comma or colon, and the start of the value is the right position.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
-		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
+		retryErr := json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))
+		if again, ok := errors.AsType[*json.SyntaxError](retryErr); ok {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]
 		}
 	}

@@ -50,8 +50,9 @@ func CheckServer(server string) error {
 		return refuse(field, "missing: set the URL of the API server, such as https://10.0.0.1:6443")
 	}
 	at, err := url.Parse(server)
+	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {
-	case err != nil || len(server) > maxServer || strings.ContainsFunc(server, func(r rune) bool { return r <= ' ' || r > '~' }):
+	case err != nil || len(server) > maxServer || strings.ContainsFunc(server, isUnprintable):
 		return refuse(field, "invalid URL: use one such as https://10.0.0.1:6443")
 	case at.Scheme != "https":
 		return refuse(field, "must be https: client certificates require it")

@@ -96,8 +96,8 @@ func neverStarted(s *core.ContainerStatus) bool {
 		return false
 	}
 	if end := s.State.Terminated; end != nil {
-		return s.State.Waiting == nil && end.Reason == reasonStatusUnknown && end.ContainerID == "" && end.StartedAt.IsZero() &&
-			end.FinishedAt.IsZero()
+		hasNoTrace := end.ContainerID == "" && end.StartedAt.IsZero() && end.FinishedAt.IsZero()
+		return s.State.Waiting == nil && end.Reason == reasonStatusUnknown && hasNoTrace
 	}
 	return s.State.Waiting != nil
 }

@@ -40,7 +40,11 @@ type keyState struct {
 // reported returns true if an earlier Event still covers the current state: the state has not changed, and the Event is not
 // yet due to be repeated.
 func (e *keyEvents) reported(was, is *keyState) bool {
-	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.isRepeatDue(was.period)
+	if was == nil || was.uid != is.uid {
+		return false
+	}
+	unchanged := was.state == is.state && was.code == is.code && was.proof == is.proof
+	return unchanged && !e.w.isRepeatDue(was.period)
 }
 
 func newKeyEvents(w *Watcher) *keyEvents {

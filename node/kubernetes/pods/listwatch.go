@@ -197,7 +197,8 @@ func (l *listWatch) noteError(ctx context.Context, err error) error {
 	case changed:
 		l.w.log.Warn("watch failed: keys stay assigned", "what", l.name, "code", why.code, "reason", why.detail)
 	}
-	if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || apierrors.IsInvalid(err) || apierrors.IsTimeout(err) {
+	isExpired := apierrors.IsResourceExpired(err) || apierrors.IsGone(err)
+	if isExpired || apierrors.IsInvalid(err) || apierrors.IsTimeout(err) {
 		return err
 	}
 	return errors.New(err.Error())

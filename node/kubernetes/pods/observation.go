@@ -49,7 +49,8 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 			return withProof(o, fsmpb.Proof_KIND_OUT_OF_SERVICE)
 		}
 	case losesKeysWithoutProof(a, d):
-		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD || specificity(d.Code) > specificity(a.GetCode()) {
+		isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+		if isHeld || specificity(d.Code) > specificity(a.GetCode()) {
 			o.Kind = fsmpb.PodObservation_KIND_GONE
 			o.Code = d.Code
 			return o

@@ -47,7 +47,10 @@ func (w *Watcher) rememberMissingLocked(s *podproof.PodStatus) {
 // referenced reports whether the pod has an allocation or a request in the applied state.
 func (w *Watcher) referenced(s *podproof.PodStatus) bool {
 	view := w.cfg.View()
-	return view.Allocation(s.Namespace, s.Name).GetPod().GetUid() == s.UID || view.Request(s.Namespace, s.Name).GetPod().GetUid() == s.UID
+	if view.Allocation(s.Namespace, s.Name).GetPod().GetUid() == s.UID {
+		return true
+	}
+	return view.Request(s.Namespace, s.Name).GetPod().GetUid() == s.UID
 }
 
 // limitPastPodsLocked limits the number of remembered pods.

@@ -51,6 +51,11 @@ func (w *Watcher) isAbandoned(pod *fsmpb.Pod) bool {
 	defer w.mu.RUnlock()
 	l := w.listWatchOf(pod.GetNamespace())
 	past := w.pastPods[pod.GetUid()]
-	return l != nil && l.synced && l.problem.code == "" && past != nil && past.deleted && w.cfg.now().Sub(past.at) >= w.cfg.withdrawAfter &&
-		w.pods[podName{pod.GetNamespace(), pod.GetName()}] == nil
+	isWatched := l != nil && l.synced && l.problem.code == ""
+	if !isWatched || past == nil || !past.deleted {
+		return false
+	}
+	isDue := w.cfg.now().Sub(past.at) >= w.cfg.withdrawAfter
+	isReplaced := w.pods[podName{pod.GetNamespace(), pod.GetName()}] != nil
+	return isDue && !isReplaced
 }

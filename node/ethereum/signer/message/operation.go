@@ -107,7 +107,8 @@ func (r *operationRequest) exit(op *Operation, d ExitDomain) *Error {
 	switch {
 	case epochErr != nil || indexErr != nil:
 		return malformed("expected epoch and validator_index as numbers").withField("voluntary_exit")
-	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]) || len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
+	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]),
+		len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
 		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).withField("fork_info")
 	}
 	op.Epoch = epoch
@@ -128,7 +129,8 @@ func (r *operationRequest) deposit(op *Operation, network Network) *Error {
 	op.Deposit = validator.DepositData{
 		PublicKey: validator.PublicKey(d.Pubkey), Credentials: validator.Credentials(d.Credentials), AmountGwei: amount,
 	}
-	if err := cmp.Or(op.Deposit.Credentials.Check(), validator.CheckAmount(amount, op.Deposit.Credentials)); err != nil {
+	credentials := op.Deposit.Credentials
+	if err := cmp.Or(credentials.Check(), validator.CheckAmount(amount, credentials)); err != nil {
 		return malformed("%v", err).withField("deposit")
 	}
 	op.Root = op.Deposit.SigningRoot(network.GenesisForkVersion)

@@ -166,7 +166,8 @@ func (c *Client) blockFrom(ctx context.Context, path string, root Bytes32) (*Blo
 			Message blockMessage `json:"message"`
 		} `json:"data"`
 	}
-	if err := c.Read(ctx, path+root.String(), MaxBlock, func(in *json.Decoder) error { return in.Decode(&answer) }); err != nil {
+	decode := func(in *json.Decoder) error { return in.Decode(&answer) }
+	if err := c.Read(ctx, path+root.String(), MaxBlock, decode); err != nil {
 		return nil, err
 	}
 	m := answer.Data.Message

@@ -181,7 +181,9 @@ func ReadVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (
 	}
 	source := data.Source
 	target := data.Target
-	if source.Epoch == nil || source.Root == nil || target.Epoch == nil || target.Root == nil || uint64(*target.Epoch) != slot/perEpoch {
+	hasSource := source.Epoch != nil && source.Root != nil
+	hasTarget := target.Epoch != nil && target.Root != nil
+	if !hasSource || !hasTarget || uint64(*target.Epoch) != slot/perEpoch {
 		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d", c.Origin, slot/perEpoch)
 	}
 	return &Vote{slot, Checkpoint{uint64(*source.Epoch), *source.Root}, Checkpoint{uint64(*target.Epoch), *target.Root}}, nil

@@ -415,9 +415,11 @@ func (c *Confirmer) compare(slot uint64) {
 		c.confirmIfAgreed(v, seen)
 	}
 	for _, w := range c.beaconNodes {
+		isRecent := func(other Vote) bool { return other.Slot >= w.answeredSlot }
 		if v := c.voteOf(w, slot); v != nil {
-			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, func(other Vote) bool { return c.disagree(*v, other) })
-		} else if w.syncing && slices.ContainsFunc(seen, func(other Vote) bool { return other.Slot >= w.answeredSlot }) {
+			disagrees := func(other Vote) bool { return c.disagree(*v, other) }
+			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, disagrees)
+		} else if w.syncing && slices.ContainsFunc(seen, isRecent) {
 			// Treat a syncing node as if it disagreed with the others. If most of the network follows an invalid chain, a
 			// correct node rejects that chain and may only report that it is syncing. An older vote shows no disagreement,
 			// because its node may have begun to sync too.

@@ -148,8 +148,9 @@ func newQueuePredictor(rules *beaconapi.Schedule, clock beaconapi.Clock, present
 		churn: rules.Value("MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT", present),
 	}
 	// Without the fork's name, this is an older constant that counts validators instead of gwei.
-	if churn := rules.Constants["MAX_PER_EPOCH_ACTIVATION_CHURN_LIMIT_GLOAS"]; churn > 0 && rules.HasBegun(beaconapi.Gloas, present) {
-		p.churn = churn
+	gloasChurn := rules.Constants["MAX_PER_EPOCH_ACTIVATION_CHURN_LIMIT_GLOAS"]
+	if gloasChurn > 0 && rules.HasBegun(beaconapi.Gloas, present) {
+		p.churn = gloasChurn
 	}
 	p.begin(present + 1)
 	return p

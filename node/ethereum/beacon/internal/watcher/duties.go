@@ -179,7 +179,11 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	}
 	pod.unexcused++
 	// The history of a key without a pod can be an imported one. Such a key is idle, but has not stopped.
-	hasSigned := d.Why != WhyUnassigned && len(t.view.SigningHistory(k.GetPubkey()).GetAttestation().GetSigningRoot()) > 0
+	hasSigned := false
+	if d.Why != WhyUnassigned {
+		last := t.view.SigningHistory(k.GetPubkey()).GetAttestation()
+		hasSigned = len(last.GetSigningRoot()) > 0
+	}
 	if d.Attested > 0 || hasSigned {
 		pod.stopped++
 	}

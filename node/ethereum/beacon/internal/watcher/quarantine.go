@@ -28,7 +28,8 @@ func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s k
 	}
 	var keys []*fsmpb.Key
 	for k := range view.QuarantinedWithoutPod() {
-		if fsm.WaitsForChain(k) && !fsm.IsContradicted(k) && !view.RestoreOpen() && w.firstEpochOfOutsideActivity(view, k) < present {
+		awaitsCheck := fsm.WaitsForChain(k) && !fsm.IsContradicted(k) && !view.RestoreOpen()
+		if awaitsCheck && w.firstEpochOfOutsideActivity(view, k) < present {
 			keys = append(keys, k)
 		}
 	}

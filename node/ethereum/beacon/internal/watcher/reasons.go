@@ -92,7 +92,8 @@ func (c *dutyContext) movedSince(k *fsmpb.Key, slot uint64) bool {
 
 // wasInImportQuarantine reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
 func (c *dutyContext) wasInImportQuarantine(k *fsmpb.Key, slot uint64) bool {
-	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > c.view.Meta().GetRestore().GetConfirmedWallMs()
+	restoredAt := c.view.Meta().GetRestore().GetConfirmedWallMs()
+	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > restoredAt
 	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.TimeOf(slot))
 }
 

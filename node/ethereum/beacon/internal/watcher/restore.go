@@ -138,7 +138,8 @@ func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 	for k := range view.Keys(nil) {
 		// These keys may run outside the cluster, and stay out of use when the restore is confirmed.
 		unconfirmed := fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil
-		paused := k.GetPaused() && view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
+		paused := k.GetPaused() &&
+			view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
 		if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING || unconfirmed || paused {
 			continue
 		}

@@ -318,7 +318,8 @@ func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
 		d, known = (*keys)[index]
 	}
 	if s := w.Summary(); known && s != nil {
-		if i := slices.IndexFunc(s.Upcoming, func(p Proposal) bool { return p.Index == index && time.Until(p.At) > 0 }); i >= 0 {
+		isAhead := func(p Proposal) bool { return p.Index == index && time.Until(p.At) > 0 }
+		if i := slices.IndexFunc(s.Upcoming, isAhead); i >= 0 {
 			d.NextProposal = s.Upcoming[i].At
 		}
 	}
