@@ -158,11 +158,11 @@ func (p *poolCounts) current(view *fsm.View) keysByPool {
 		keys++
 	}
 	p.counts = keysByPool{}
-	for stateNumber, n := range byState {
-		if p.counts[stateNumber[0]] == nil {
-			p.counts[stateNumber[0]] = map[string]int64{}
+	for poolAndState, n := range byState {
+		if p.counts[poolAndState[0]] == nil {
+			p.counts[poolAndState[0]] = map[string]int64{}
 		}
-		p.counts[stateNumber[0]][keyState(fsmpb.KeyState(stateNumber[1]))] = n //nolint:gosec // it was one
+		p.counts[poolAndState[0]][keyState(fsmpb.KeyState(poolAndState[1]))] = n //nolint:gosec // it was one
 	}
 	if keys > fewKeys {
 		p.until = began.Add(scanReuseFactor * time.Since(began))
