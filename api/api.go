@@ -63,7 +63,9 @@ func NewWithHolders(cfg Config) (*httpserver.Server, *access.Holders, error) {
 }
 
 func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
-	if cfg.HTTP.Node == nil || cfg.Validators.Sealer == nil || cfg.Operation.Seal == nil || cfg.Clouds == nil || cfg.Clusters == nil {
+	lacksKeyring := cfg.Validators.Sealer == nil || cfg.Operation.Seal == nil
+	lacksClouds := cfg.Clouds == nil || cfg.Clusters == nil
+	if cfg.HTTP.Node == nil || lacksKeyring || lacksClouds {
 		return nil, nil, errors.New("node, sealer, seal, clouds and clusters are required")
 	}
 	cfg.HTTP.Sealed = cfg.Validators.Sealer.Sealed

@@ -45,9 +45,11 @@ func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringTok
 			continue
 		}
 		t.caller.state = g.state
+		sentAfterExpiry := !use.ByValidator.Before(t.expires)
+		sentRecently := now.Sub(use.ByValidator) < maxValidatorRequestGap
 		list = append(list, ExpiringToken{
 			Caller: t.caller, Notice: t.warningStart(), Expires: t.expires, InFile: t.caller.Method == byTokenFile,
-			StopsDuties: t.hasExpired(now) && !use.ByValidator.Before(t.expires) && now.Sub(use.ByValidator) < maxValidatorRequestGap,
+			StopsDuties: t.hasExpired(now) && sentAfterExpiry && sentRecently,
 		})
 	}
 	slices.SortFunc(list, func(a, b ExpiringToken) int {

@@ -133,7 +133,8 @@ func (h Holder) Caller() Caller { return h.caller }
 func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range h.state().Keys(nil) {
-			unused := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
+			state := k.GetState()
+			unused := state == fsmpb.KeyState_KEY_STATE_GENERATED || state == fsmpb.KeyState_KEY_STATE_RETIRED
 			if !unused && h.caller.SeesKey(k) && !yield(k) {
 				return
 			}

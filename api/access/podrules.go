@@ -86,7 +86,9 @@ func (r podRule) name() string { return r.namespace + "/" + r.account }
 // ruleFor returns the rule that applies to a pod, and whether there is one.
 func (r PodRules) ruleFor(p podtoken.Pod) (podRule, bool) {
 	for _, rule := range r {
-		if (rule.namespace == anyName || rule.namespace == p.Namespace) && (rule.account == anyName || rule.account == p.ServiceAccount) {
+		namespaceMatches := rule.namespace == anyName || rule.namespace == p.Namespace
+		accountMatches := rule.account == anyName || rule.account == p.ServiceAccount
+		if namespaceMatches && accountMatches {
 			return rule, true
 		}
 	}

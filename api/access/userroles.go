@@ -102,7 +102,7 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 		switch limits := CheckLimits(e.Namespaces, e.Projects, e.Pools); {
 		case e.Subject+e.Email+e.Group == "" && empty[i] == "":
 			return none, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
-		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, func(s string) bool { return s != strings.TrimSpace(s) }):
+		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, hasOuterSpace):
 			return none, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
 		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
 			return none, fmt.Errorf("%s: role %s must be admin, operator, viewer or user", entry(), textfile.Quote(string(e.Role)))
@@ -148,3 +148,5 @@ func (r *UserRoles) knownGroups(groups []string) []string {
 		return !slices.ContainsFunc(entries, func(e userEntry) bool { return e.Group == group })
 	})
 }
+
+func hasOuterSpace(s string) bool { return s != strings.TrimSpace(s) }

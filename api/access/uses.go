@@ -114,7 +114,8 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	uses := Uses{Addresses: g.Addresses()}
 	for t := range g.accessTokens(view) {
-		if use, used := obsolete[t.caller.Credential]; used && t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())) {
+		use, used := obsolete[t.caller.Credential]
+		if used && t.needsUseRecords(now) && t.isInUse(use, laterOf(now, t.warningStart())) {
 			uses.Tokens = append(uses.Tokens, use)
 			delete(obsolete, use.ID)
 		}

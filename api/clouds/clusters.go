@@ -83,7 +83,8 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 	}
 	if text := k.GetUserEndpoint(); text != "" {
 		u, err := url.Parse(text)
-		if err != nil || len(text) > maxURL || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?# ") {
+		isServerURL := err == nil && u.Scheme == "https" && u.Hostname() != "" && u.User == nil
+		if !isServerURL || len(text) > maxURL || strings.ContainsAny(text, "?# ") {
 			spec.Fail("userEndpoint", "expected a URL such as https://kubernetes.example.com:6443, without user or query")
 		}
 	}

@@ -94,7 +94,8 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 		return kubeconfigState{}, err
 	}
 	now, err := decideKubeconfig(c.Node().View(), want, failpoint.Now())
-	if err != nil || now.pending != nil || now.cloud.GetGeneration() != d.GetGeneration() || len(now.rows) != len(d.GetReferences()) {
+	isReady := err == nil && now.pending == nil
+	if !isReady || now.cloud.GetGeneration() != d.GetGeneration() || len(now.rows) != len(d.GetReferences()) {
 		return kubeconfigState{}, fsm.Refused(fsm.StaleGeneration)
 	}
 	return now, nil

@@ -98,7 +98,8 @@ func isEmailAddress(text string) bool {
 		maxDomain = 190
 	)
 	name, domain, _ := strings.Cut(text, "@")
-	return utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain && emailPattern.MatchString(text)
+	fits := utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain
+	return fits && emailPattern.MatchString(text)
 }
 
 func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {

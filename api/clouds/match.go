@@ -113,7 +113,8 @@ func (s *Service) mismatches(ctx context.Context, clusters []*fsmpb.KubernetesCl
 			continue
 		}
 		common = slices.DeleteFunc(find(catalog), func(m apiresources.Mismatch) bool {
-			fitsElsewhere := common != nil && !slices.ContainsFunc(common, func(o apiresources.Mismatch) bool { return o.Name == m.Name })
+			hasSameName := func(o apiresources.Mismatch) bool { return o.Name == m.Name }
+			fitsElsewhere := common != nil && !slices.ContainsFunc(common, hasSameName)
 			return !m.Permanent || fitsElsewhere
 		})
 		if len(common) == 0 {

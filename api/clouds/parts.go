@@ -97,7 +97,8 @@ func readQuota(_ *httpserver.Call, body *jsonbody.Object, q *fsmpb.ClusterQuota)
 		if err := apiresources.CheckQuota(name); err != nil {
 			spec.Fail(problem.QuoteName(name), "%v", err)
 		}
-		if amount := readQuantity(spec, name, q.GetHard()[name]); apiresources.IsCount(name) && amount.MilliValue()%1000 != 0 {
+		amount := readQuantity(spec, name, q.GetHard()[name])
+		if apiresources.IsCount(name) && amount.MilliValue()%1000 != 0 {
 			spec.Fail(problem.QuoteName(name), "%s is not a whole number", problem.Quote(q.GetHard()[name]))
 		}
 	}

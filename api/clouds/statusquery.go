@@ -36,7 +36,8 @@ func readStatusQuery(values url.Values) (statusQuery, error) {
 		return nil
 	}
 	for _, name := range q.clusters {
-		if provider, cluster, _ := strings.Cut(name, "+"); !naming.Object.MatchString(provider) || !naming.Object.MatchString(cluster) {
+		provider, cluster, _ := strings.Cut(name, "+")
+		if !naming.Object.MatchString(provider) || !naming.Object.MatchString(cluster) {
 			return q, problem.BadField("cluster", "invalid cluster %s: expected PROVIDER%%2BCLUSTER", problem.Quote(name))
 		}
 	}

@@ -49,7 +49,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 // clusters that will not be used before the cloud's next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
-		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove && c.Step != wire.CloudStepRemoved
+		isLeft := c.Step == wire.CloudStepRemove || c.Step == wire.CloudStepRemoved
+		return !c.Ready && c.Step != wire.CloudStepUpdate && !isLeft
 	}
 	switch {
 	case w.State == wire.CloudStateTerminated:

@@ -19,7 +19,8 @@ type outerCallerKey struct{}
 // admit authenticates the caller. An internal GET request made by [Call.Invoke] does not count toward the rate limit, because
 // the outer request has already been counted.
 func (c *Call) admit(r *Route) (access.Caller, error) {
-	if outer, invoked := c.Context().Value(outerCallerKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
+	outer, invoked := c.Context().Value(outerCallerKey{}).(access.Caller)
+	if invoked && r.Method == http.MethodGet && r.access.Open == nil {
 		return c.server.gate.AdmitAgain(c.Request(), r.access.Rule, outer)
 	}
 	return c.server.gate.Admit(c.Request(), r.access.Rule, r.servedBy == WithoutState)

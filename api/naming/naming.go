@@ -38,7 +38,8 @@ func IsSubdomain(name string) bool {
 }
 
 func isPart(s string) bool {
-	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, func(r rune) bool { return !isLabelRune(r) })
+	isForbidden := func(r rune) bool { return !isLabelRune(r) }
+	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, isForbidden)
 }
 
 func isLabelRune(r rune) bool { return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '-' }

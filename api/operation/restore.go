@@ -25,7 +25,8 @@ const restoreTimeout = time.Hour
 
 // restoreUpload restores the backup in the body of the request.
 func (s *Service) restoreUpload(c *httpserver.Call) (httpserver.Answer, error) {
-	if media, _, err := mime.ParseMediaType(c.Request().Header.Get("Content-Type")); err != nil || media != backup.MediaType {
+	contentType := c.Request().Header.Get("Content-Type")
+	if media, _, err := mime.ParseMediaType(contentType); err != nil || media != backup.MediaType {
 		p := problem.New(problem.UnsupportedMedia, "expected Content-Type: %s", backup.MediaType)
 		p.Field = "Content-Type"
 		return httpserver.Answer{}, p

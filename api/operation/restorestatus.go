@@ -105,7 +105,8 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
 	k := view.PausedKey(p.GetTarget())
 	carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED && p.GetBlock() != fsmpb.Pause_BLOCK_RETIRED_IN_POD
-	sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= view.Meta().GetRestore().GetWallMs()
+	predatesRestore := p.GetWallMs() <= view.Meta().GetRestore().GetWallMs()
+	sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && predatesRestore
 	return (carried || sinceRestore) && k.GetRetiredReason() == "" && (k != nil || view.RestoreOpen())
 }
 

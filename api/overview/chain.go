@@ -78,10 +78,12 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 	}
 	epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch))
 	mayHaveEnded := len(s.silentScan.keys) > 0 && s.outage.isRecent(next.at, s.cfg.Epoch)
-	isOutdated := epoch != s.silentScan.epoch || (mayHaveEnded && next.at.Sub(s.silentScan.scannedAt) >= s.cfg.Epoch/scansAfterOutage)
+	rescanIsDue := mayHaveEnded && next.at.Sub(s.silentScan.scannedAt) >= s.cfg.Epoch/scansAfterOutage
+	isOutdated := epoch != s.silentScan.epoch || rescanIsDue
 	if isOutdated && epoch >= 2 {
 		due := s.silentScan.dueEpochs
-		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, s.cfg.Genesis.Add(time.Duration(epoch-2)*s.cfg.Epoch)) //nolint:gosec // the present
+		since := s.cfg.Genesis.Add(time.Duration(epoch-2) * s.cfg.Epoch) //nolint:gosec // the present
+		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, since)
 		s.silentScan.addShared(&healthEvaluator{fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}, due)
 		s.silentScan.scannedAt = next.at
 	}
@@ -97,7 +99,7 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silentKeyScan {
 	found := silentKeyScan{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
-		if !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetSinceWallMs() > since.UnixMilli() {
+		if !a.GetRemote() || !isHeld(a) || a.GetSinceWallMs() > since.UnixMilli() {
 			continue
 		}
 		stopped := 0
@@ -174,7 +176,8 @@ func (ov *fullOverview) missReason(g beacon.Group, refusals []wire.SigningRefusa
 	case g.Pod == "":
 		return wire.MissReasonNotSigned
 	case slices.ContainsFunc(refusals, func(r wire.SigningRefusals) bool {
-		return r.Namespace == g.Namespace && r.Pod == g.Pod && r.First.Before(ov.chain.Ended) && r.Last.After(ov.chain.Began)
+		isOfPod := r.Namespace == g.Namespace && r.Pod == g.Pod
+		return isOfPod && r.First.Before(ov.chain.Ended) && r.Last.After(ov.chain.Began)
 	}):
 		return wire.MissReasonRefused
 	}

@@ -87,7 +87,7 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 	for _, g := range ov.chain.Pods {
 		switch why := ov.missReason(g, refusals); {
 		case g.Pod == "" && stopped[g.Pool]:
-		case g.Pod != "" && view.Allocation(g.Namespace, g.Pod).GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
+		case g.Pod != "" && !isHeld(view.Allocation(g.Namespace, g.Pod)):
 		case g.Failing == 0 && g.FailingSync > 0:
 			items = append(items, ov.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:

@@ -87,7 +87,8 @@ func (ov *fullOverview) memberItems() (items []item) {
 			})
 		}
 		for name, detail := range r.Failing {
-			followsFromNoLeader := ov.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
+			needsLeader := slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
+			followsFromNoLeader := ov.cluster.Leader == "" && needsLeader
 			if !followsFromNoLeader && !r.reportedElsewhere(name) {
 				items = append(items, checkItem(m, name, detail))
 			}

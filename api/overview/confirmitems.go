@@ -24,7 +24,8 @@ const settingsGrace = 5 * time.Minute
 func (ov *fullOverview) signers() iter.Seq2[string, beacon.ConfirmReport] {
 	return func(yield func(string, beacon.ConfirmReport) bool) {
 		for _, m := range ov.cluster.Members {
-			if r := ov.reports[m.ID]; r.Signer && m.State != wire.MemberStateUnreachable && !yield(m.Name, r.Confirmation) {
+			r := ov.reports[m.ID]
+			if r.Signer && m.State != wire.MemberStateUnreachable && !yield(m.Name, r.Confirmation) {
 				return
 			}
 		}

@@ -147,7 +147,8 @@ func (ov *fullOverview) explainByExpiredTokens(it *item, view *fsm.View, pool st
 	it.text += " Its pods are refused with " + refused.singularOrPlural("an expired token", "expired tokens") + "."
 	it.action = "Extend the expired " + refused.singularOrPlural("token ", "tokens ") + refused.names() + "."
 	it.command = "keysteward tokens list --state expired"
-	if len(refused) <= maxNamedTokens && !slices.ContainsFunc(refused, func(t access.ExpiringToken) bool { return t.InFile }) {
+	isInFile := func(t access.ExpiringToken) bool { return t.InFile }
+	if len(refused) <= maxNamedTokens && !slices.ContainsFunc(refused, isInFile) {
 		it.command = refused.command(true)
 	}
 }

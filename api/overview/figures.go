@@ -91,7 +91,7 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 		}
 	}
 	for a := range view.Allocations() {
-		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName()) {
+		if isHeld(a) && caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName()) {
 			k.Pods++
 		}
 	}

@@ -125,7 +125,8 @@ func (e *healthEvaluator) lackingCopiesItems(k *fsmpb.Key) []*item {
 	}
 	var working uint32
 	for _, p := range e.service.shares.PodsOf(k) {
-		if slices.ContainsFunc(e.coverage(), func(c shares.Coverage) bool { return c.Pool == pool && c.Working[p.GetUid()] }) {
+		hasWorkingPod := func(c shares.Coverage) bool { return c.Pool == pool && c.Working[p.GetUid()] }
+		if slices.ContainsFunc(e.coverage(), hasWorkingPod) {
 			working++
 		}
 	}

@@ -26,7 +26,8 @@ func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []wire.Ob
 		names = append(names, pool.GetName())
 	}
 	const standard = fsm.DefaultPool
-	if f.Pool == standard || len(byPool[standard])+len(e.itemsByObject.ofPool[standard])+len(e.itemsByObject.inPool[standard]) > 0 {
+	hasItems := len(e.itemsByObject.ofPool[standard])+len(e.itemsByObject.inPool[standard]) > 0
+	if f.Pool == standard || len(byPool[standard]) > 0 || hasItems {
 		names = append(names, standard)
 	}
 	slices.Sort(names)

@@ -121,7 +121,8 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 	for _, r := range ov.refusals() {
 		reason := signerreason.Code(r.Reason)
 		rule, raisesItem := refusalRules[reason]
-		if !raisesItem || r.Last.Sub(r.First) < rule.grace || ov.refusalsEnded(view, r, epoch) || ov.wentToAnotherMember(r) {
+		isBrief := r.Last.Sub(r.First) < rule.grace
+		if !raisesItem || isBrief || ov.refusalsEnded(view, r, epoch) || ov.wentToAnotherMember(r) {
 			continue
 		}
 		it := podItem(attention.SigningFailed, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
@@ -138,7 +139,8 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 		if rule.overLimit {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}
-		if reason == signerreason.FeeRecipient && view.PoolPod(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}) != nil {
+		pod := &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}
+		if reason == signerreason.FeeRecipient && view.PoolPod(pod) != nil {
 			it.grace = epoch // A client that has just started can register before its proxy has set the address.
 		}
 		if reason == signerreason.FeeRecipient && ov.followsRecipientChange(view, r, epoch) {

@@ -70,9 +70,15 @@ type namespaceCounts struct {
 
 const keyStateHeld = fsmpb.KeyState_KEY_STATE_HELD
 
+func isHeld(a *fsmpb.Allocation) bool {
+	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+}
+
 func (sc *stateScan) isOutdated(view *fsm.View, now time.Time) bool {
 	age := now.Sub(sc.scannedAt)
-	return age >= time.Duration(sc.rows-rowsWithoutReuse)*reusePerRow && (age >= scanLifetime || view.Meta().GetAppliedIndex() != sc.appliedIndex)
+	minAge := time.Duration(sc.rows-rowsWithoutReuse) * reusePerRow
+	stateChanged := view.Meta().GetAppliedIndex() != sc.appliedIndex
+	return age >= minAge && (age >= scanLifetime || stateChanged)
 }
 
 func scanState(view *fsm.View, all *shares.Shares, chain beacon.Finality, now time.Time) *stateScan {

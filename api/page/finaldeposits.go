@@ -49,7 +49,8 @@ func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	oldest := uint64(0)
 	before = cmp.Or(before, math.MaxUint64)
 	for k := range v.state.Keys(nil) {
-		if uint64(k.GetOrdinal()) < oldest || uint64(k.GetOrdinal()) >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
+		ordinal := uint64(k.GetOrdinal())
+		if ordinal < oldest || ordinal >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
 			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			continue
 		}

@@ -105,7 +105,8 @@ func (p *keyPage) FoundTransaction() string {
 func (p *keyPage) QuarantinedUntil() string { return strings.TrimPrefix(p.Key.RestsUntil, "until ") }
 
 func (p *keyPage) hasExited() bool {
-	return strings.HasPrefix(p.Key.ValidatorStatus, "exited_") || strings.HasPrefix(p.Key.ValidatorStatus, "withdrawal_")
+	status := p.Key.ValidatorStatus
+	return strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 }
 
 // MustKeepRunning reports whether a sync committee can still need a validator that exits or has exited.

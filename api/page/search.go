@@ -148,8 +148,12 @@ func (s *search) matchesPod(p listedPod) bool {
 }
 
 func (s *search) matchesKeyPrefix(pubkey []byte) bool {
+	if len(s.digits) == 0 {
+		return false
+	}
 	var digits [2 * fsm.PubkeyLength]byte
-	return len(s.digits) > 0 && bytes.HasPrefix(hex.AppendEncode(digits[:0], pubkey[:min(len(pubkey), len(s.digits)/2+1)]), s.digits)
+	prefix := pubkey[:min(len(pubkey), len(s.digits)/2+1)]
+	return bytes.HasPrefix(hex.AppendEncode(digits[:0], prefix), s.digits)
 }
 
 func (s *search) matchesKey(k *fsmpb.Key) bool {
@@ -226,8 +230,9 @@ func (s *search) keys(visible []listedPod, named []*fsmpb.Key, from []byte) iter
 	}
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range candidates {
-			hasStatus := s.stateFilter == "" || s.stateFilter == keyStates[k.GetState()].filter || s.silent[string(k.GetPubkey())]
-			if hasStatus && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
+			hasState := s.stateFilter == "" || s.stateFilter == keyStates[k.GetState()].filter
+			passesFilter := hasState || s.silent[string(k.GetPubkey())]
+			if passesFilter && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
 				return
 			}
 		}

@@ -41,6 +41,7 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 }
 
 func (v *viewRequest) mayPauseKey(k *fsmpb.Key) bool {
-	stopped := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || fsm.IsContradicted(k) || v.state.PauseOf(k.GetHolder(), k) != nil
+	isRetired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
+	stopped := isRetired || fsm.IsContradicted(k) || v.state.PauseOf(k.GetHolder(), k) != nil
 	return !stopped && v.state.IsWithSigner(k) && v.May("pause") && v.call.Caller.HasPool(v.state.PoolOf(k))
 }

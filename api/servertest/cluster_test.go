@@ -133,7 +133,8 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		// In tests of their own.
 		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
 			strings.HasPrefix(r.Path, "/v1/session/") || routeRights["GET "+r.Path].roles == "people" ||
-			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || strings.HasSuffix(r.Path, "/deposit-data") {
+			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" ||
+			strings.HasSuffix(r.Path, "/deposit-data") {
 			continue
 		}
 		status, want := ask(http.MethodGet, fill.Replace(r.Path))

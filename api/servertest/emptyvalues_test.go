@@ -103,7 +103,8 @@ func TestEmptyValuesThatWouldGrantOrDeleteAreRefused(t *testing.T) {
 		for field := range strings.FieldsSeq(c.fields) {
 			values := []string{"null"}
 			schema := theContract().doc.Components.Schemas[c.schema].Value.Properties[field].Value
-			if empty := emptyOfType[strings.Join(schema.Type.Slice(), "")]; empty != "" && schema.Format != "date-time" {
+			empty := emptyOfType[strings.Join(schema.Type.Slice(), "")]
+			if empty != "" && schema.Format != "date-time" {
 				values = append(values, empty)
 			}
 			for _, value := range values {

@@ -70,7 +70,8 @@ func (h *harness) stream(options ...requestOption) *openStream {
 }
 
 func dataOf[T any](h *harness, event string, stream fmt.Stringer) (list []T) {
-	for _, m := range regexp.MustCompile(`(?m)^event: `+event+`\nid: .+\ndata: (.+)\n\n`).FindAllStringSubmatch(stream.String(), -1) {
+	frame := regexp.MustCompile(`(?m)^event: ` + event + `\nid: .+\ndata: (.+)\n\n`)
+	for _, m := range frame.FindAllStringSubmatch(stream.String(), -1) {
 		var v T
 		require.NoError(h, json.Unmarshal([]byte(m[1]), &v))
 		list = append(list, v)

@@ -134,7 +134,8 @@ func (h *harness) requireSound(r *http.Request, caller access.Role) {
 	} else if w.Code == http.StatusOK {
 		require.NotContains(h, w.Body.String(), "client-key-data", what)
 	}
-	if reads || !slices.Contains([]access.Role{access.RoleOperator, access.RoleAdmin, access.RolePod, "limited"}, caller) {
+	changers := []access.Role{access.RoleOperator, access.RoleAdmin, access.RolePod, "limited"}
+	if reads || !slices.Contains(changers, caller) {
 		require.Zero(h, h.node.proposals(), what)
 		require.Equal(h, state, h.node.View().Hash(), what)
 	}

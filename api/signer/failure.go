@@ -129,7 +129,8 @@ func answerFailure(w http.ResponseWriter, status int, reason string, err error) 
 
 // exceededLimit returns the name of the limit that a request has exceeded, or "" if it failed for another reason.
 func exceededLimit(err error) string {
-	if reason := signer.ReasonOf(err); reason == string(signer.TooManyChanges) || reason == string(signer.TooManyDecisions) {
+	reason := signer.ReasonOf(err)
+	if reason == string(signer.TooManyChanges) || reason == string(signer.TooManyDecisions) {
 		return reason
 	}
 	return access.LimitOf(err)

@@ -11,7 +11,9 @@ import (
 func unavailableReferences(v *fsm.View, cloud *fsmpb.LogicalCloud) (references []string) {
 	for _, name := range cloud.GetPlan().GetReferences() {
 		reference := v.ClusterReference(cloud.GetProject(), cloud.GetMetadata().GetName(), name)
-		if reference == nil || !clouds.AdmitsUsers(v.KubernetesCluster(reference.GetProvider(), reference.GetCluster())) {
+		providerName := reference.GetProvider()
+		clusterName := reference.GetCluster()
+		if reference == nil || !clouds.AdmitsUsers(v.KubernetesCluster(providerName, clusterName)) {
 			references = append(references, name)
 		}
 	}

@@ -109,7 +109,13 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 // isPending reports whether the state already contains this request, so that another command would change nothing.
 func isPending(view *fsm.View, body allocationBody) bool {
 	r := view.Request(body.Namespace, body.Pod)
-	return r.GetPod().GetUid() == body.PodUID && int64(r.GetKeys()) >= body.Keys && r.GetRemote() == body.RemoteSigner &&
-		view.PoolByID(r.GetPool()).GetName() == body.Pool && (!body.Shrink || int64(r.GetKeys()) == body.Keys) &&
-		(!r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection)
+	keys := int64(r.GetKeys())
+	samePod := r.GetPod().GetUid() == body.PodUID
+	keysFit := keys >= body.Keys && (!body.Shrink || keys == body.Keys)
+	sameSigner := r.GetRemote() == body.RemoteSigner
+	protectionFits := !r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection
+	if !samePod || !keysFit || !sameSigner || !protectionFits {
+		return false
+	}
+	return view.PoolByID(r.GetPool()).GetName() == body.Pool
 }

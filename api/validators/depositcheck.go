@@ -55,5 +55,6 @@ func awaitDepositCheck(c *httpserver.Call, pubkeys []validator.PublicKey) *fsm.V
 }
 
 func hasNoDeposit(k *fsmpb.Key) bool {
-	return k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING || k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
+	check := k.GetDepositCheck()
+	return check == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING || check == fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }

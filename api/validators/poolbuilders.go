@@ -87,7 +87,8 @@ func biddingOf(spec wire.PoolSpec) (*fsmpb.Bidding, error) {
 			return nil, err
 		}
 		same := func(other *fsmpb.Builder) bool {
-			return other.GetUrl() == builder.GetUrl() && bytes.Equal(shares.AuthDataOf(other), shares.AuthDataOf(builder))
+			sameURL := other.GetUrl() == builder.GetUrl()
+			return sameURL && bytes.Equal(shares.AuthDataOf(other), shares.AuthDataOf(builder))
 		}
 		if slices.ContainsFunc(b.GetBuilders(), same) {
 			return nil, problem.BadField(field, "%s is listed twice with the same authData: remove one", problem.Quote(entry.URL))

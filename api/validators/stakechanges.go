@@ -30,7 +30,8 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	}
 	// Answer a repeated request with the stored change. Do not check it again, because the first request may already have
 	// changed the validator.
-	if old := c.Node().View().StakeChange(id); !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
+	old := c.Node().View().StakeChange(id)
+	if !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
 		return httpserver.OK(stakeChangeOf(old)), nil
 	}
 	v, _, err := s.checkStake(c, op, withoutWarnings)
