@@ -4187,6 +4187,7 @@ components:
         kem: {type: integer}
         ciphertext: {type: string, format: byte}
     AllocationState:
+      description: "`resting` means that the keys are quarantined."
       type: string
       enum: [held, resting]
     Allocation:
@@ -4345,6 +4346,7 @@ components:
           type: array
           items: {$ref: "#/components/schemas/Allocation"}
     KeyState:
+      description: "`resting` means that the key is quarantined."
       type: string
       enum: [generated, depositing, free, held, resting, retired, offered, shared]
 
@@ -4918,6 +4920,7 @@ components:
         detail: {type: string}
         keysActive: {type: boolean, description: "With `liveness`: the chain shows that keys sign elsewhere, so waiting is not enough."}
     RestoreWord:
+      description: "An operator's confirmation of a restore."
       type: object
       additionalProperties: false
       required: [number, validatorsStopped]
@@ -5031,6 +5034,7 @@ components:
         detail: {type: string}
         hash: {type: string, description: "SHA-256 of the previous hash and all fields of this record."}
     DepositState:
+      description: "`mined` means included in a block, and `final` that the block is finalized."
       type: string
       enum: [planned, signed, sent, mined, final]
     Deposit:
