@@ -20,16 +20,16 @@ const AuditKept = 100_000
 // commands keep the old format, because replaying a log entry must produce exactly the same records as it did originally.
 const auditedVersion = 2
 
-// audited reports whether the current command writes audit records of the current format.
-func (w *entryTxn) audited() bool { return w.cmd.GetVersion() >= auditedVersion }
+// isAudited reports whether the current command writes audit records of the current format.
+func (w *entryTxn) isAudited() bool { return w.cmd.GetVersion() >= auditedVersion }
 
 // record adds an audit record about a change.
 func (w *entryTxn) record(action auditaction.Action, object, detail string) {
-	if !w.audited() {
-		w.append(&fsmpb.Audit{Caller: plainCaller(w.cmd.GetCaller()), Action: action.Name(), Object: object, Detail: detail})
+	if !w.isAudited() {
+		w.appendAuditRecord(&fsmpb.Audit{Caller: plainCaller(w.cmd.GetCaller()), Action: action.Name(), Object: object, Detail: detail})
 		return
 	}
-	w.append(&fsmpb.Audit{
+	w.appendAuditRecord(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
 		Action: truncate(action.Name()), Object: truncate(object), Detail: truncate(detail), Outcome: audit.OutcomeDone,
 	})
@@ -65,14 +65,14 @@ func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 
 // recordIfAudited formats and writes an audit record, but only for commands from [auditedVersion] on.
 func (w *entryTxn) recordIfAudited(action auditaction.Action, object, format string, args ...any) {
-	if w.audited() {
+	if w.isAudited() {
 		w.record(action, object, fmt.Sprintf(format, args...))
 	}
 }
 
 // textIfAudited formats a part of a record's detail. For commands before [auditedVersion] it returns the empty string.
 func (w *entryTxn) textIfAudited(format string, args ...any) string {
-	if !w.audited() {
+	if !w.isAudited() {
 		return ""
 	}
 	return fmt.Sprintf(format, args...)
@@ -80,70 +80,70 @@ func (w *entryTxn) textIfAudited(format string, args ...any) string {
 
 // auditCaller returns the caller of the current command. Consecutive records with the same caller share one message.
 func (w *entryTxn) auditCaller() *fsmpb.Caller {
-	if w.recorded.cmd != w.cmd {
-		w.recorded.cmd = w.cmd
-		if from := w.origin(); w.recorded.caller == nil || w.recorded.from != from {
+	if w.callerCache.cmd != w.cmd {
+		w.callerCache.cmd = w.cmd
+		if from := w.callerKey(); w.callerCache.caller == nil || w.callerCache.from != from {
 			c := from.caller()
-			w.recorded.encoded = audit.EncodeCaller(callerText(c))
-			w.recorded.from = from
-			w.recorded.caller = c
+			w.callerCache.encoded = audit.EncodeCaller(callerText(c))
+			w.callerCache.from = from
+			w.callerCache.caller = c
 		}
 	}
-	return w.recorded.caller
+	return w.callerCache.caller
 }
 
-// recorded caches the caller of the last audit record, together with that caller's encoding. Later audit records of the same
+// callerCache caches the caller of the last audit record, together with that caller's encoding. Later audit records of the same
 // log entry reuse both.
-type recorded struct {
+type callerCache struct {
 	cmd     *fsmpb.Command
-	from    origin
+	from    callerKey
 	caller  *fsmpb.Caller
 	encoded audit.EncodedCaller
 }
 
-// origin has the fields of a caller in a comparable form. A test checks that it has all fields of [fsmpb.Caller].
-type origin struct{ name, role, remote, method, credential string }
+// callerKey has the fields of a caller in a comparable form. A test checks that it has all fields of [fsmpb.Caller].
+type callerKey struct{ name, role, remote, method, credential string }
 
-// origin returns the command's caller. A controller runs on the leader and has no remote address, so the leader's node ID is
+// callerKey returns the command's caller. A controller runs on the leader and has no remote address, so the leader's node ID is
 // used as its address.
-func (w *entryTxn) origin() origin {
+func (w *entryTxn) callerKey() callerKey {
 	c := w.cmd.GetCaller()
-	return origin{
+	return callerKey{
 		name: c.GetName(), role: c.GetRole(), remote: cmp.Or(c.GetRemote(), w.meta.GetSessionNode()),
 		method: c.GetMethod(), credential: c.GetCredential(),
 	}
 }
 
-func (o origin) caller() *fsmpb.Caller {
+func (o callerKey) caller() *fsmpb.Caller {
 	return &fsmpb.Caller{
 		Name: truncate(o.name), Role: truncate(o.role), Remote: truncate(o.remote), Method: truncate(o.method),
 		Credential: truncate(o.credential),
 	}
 }
 
-// append adds the record to the audit log and its hash chain. If the log then has too many records, the oldest ones are
+// appendAuditRecord adds the record to the audit log and its hash chain. If the log then has too many records, the oldest ones are
 // dropped.
-func (w *entryTxn) append(a *fsmpb.Audit) {
+func (w *entryTxn) appendAuditRecord(a *fsmpb.Audit) {
 	w.meta.NextAudit++
 	a.Seq = w.meta.GetNextAudit()
 	a.Index = w.index
 	a.WallMs = w.cmd.GetWallMs()
 	a.RequestId = w.cmd.GetRequestId()
-	if w.audited() {
+	if w.isAudited() {
 		a.RequestId = truncate(a.GetRequestId())
 	}
 	a.Hash = w.auditSum(a)
-	log := w.changeAuditLog()
+	log := w.mutableAuditLog()
 	log.records = append(log.records, a)
-	for w.meta.GetNextAudit()-w.meta.GetFirstAudit() >= w.auditKept() {
-		w.dropAudit()
+	for w.meta.GetNextAudit()-w.meta.GetFirstAudit() >= w.auditRetention() {
+		w.dropOldestAuditRecord()
 	}
 }
 
 // auditSum computes the hash of the record that is being added.
 func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
-	if a.GetVersion() == audit.Version && a.GetCaller() == w.recorded.caller && a.GetCaller() != nil {
-		return w.recorded.encoded.Sum(auditRecord(a, nil), w.auditHash())
+	if a.GetVersion() == audit.Version && a.GetCaller() == w.callerCache.caller && a.GetCaller() != nil {
+		return w.callerCache.encoded.Sum(auditRecord(a, nil), w.auditHash())
 	}
 	sum, err := AuditRecord(a).Sum(w.auditHash())
 	if err != nil {
@@ -155,25 +155,25 @@ func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
 
 // auditHash returns the hash of the record before the one that is being added.
 func (w *entryTxn) auditHash() []byte {
-	if last := w.changeAuditLog().by(w.meta.GetNextAudit() - 1); last != nil {
+	if last := w.mutableAuditLog().recordAt(w.meta.GetNextAudit() - 1); last != nil {
 		return last.GetHash()
 	}
 	return w.meta.GetAuditAnchor()
 }
 
-func (w *entryTxn) auditKept() uint64 {
+func (w *entryTxn) auditRetention() uint64 {
 	if n := w.meta.GetAuditKept(); n > 0 {
 		return n
 	}
 	return AuditKept
 }
 
-// dropAudit drops the oldest record. It keeps the record's hash, which is needed to verify the next record.
-func (w *entryTxn) dropAudit() {
-	anchor := w.changeAuditLog().dropOldest(w.meta.GetFirstAudit()).GetHash()
+// dropOldestAuditRecord drops the oldest record. It keeps the record's hash, which is needed to verify the next record.
+func (w *entryTxn) dropOldestAuditRecord() {
+	anchor := w.mutableAuditLog().dropOldest(w.meta.GetFirstAudit()).GetHash()
 	w.meta.FirstAudit++
 	w.meta.AuditAnchor = nil
-	if w.audited() {
+	if w.isAudited() {
 		w.meta.AuditAnchor = anchor
 	}
 }
@@ -227,14 +227,14 @@ func (v *View) AuditHead() audit.Head { return auditHead(v.txn, v.Meta()) }
 
 func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 	seq := m.GetNextAudit()
-	if a := auditLogOf(txn).by(seq); a != nil {
+	if a := auditLogOf(txn).recordAt(seq); a != nil {
 		return audit.Head{Seq: seq, Hash: a.GetHash()}
 	}
 	return auditAnchor(m)
 }
 
 // AuditBy returns the record with the sequence number, or nil if it is not kept.
-func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).by(seq) }
+func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).recordAt(seq) }
 
 // AuditRecords iterates over the audit records, starting at the given sequence number, and converts each to an
 // [audit.Record]. Consecutive records may share one Caller map, so do not modify that map.
@@ -258,7 +258,7 @@ func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 func (v *View) WatchAudit() Changes { return v.watch(tableAudit) }
 
 // checkAudit verifies the hash chain of all audit records that the state keeps.
-func (c *checker) checkAudit() {
+func (c *invariantChecker) checkAudit() {
 	chain := audit.NewChain(c.view.AuditAnchor())
 	for a := range c.view.Audit(0) {
 		if err := chain.Next(AuditRecord(a)); err != nil {
@@ -291,15 +291,15 @@ func truncateList(names []string) string {
 type auditLog struct{ records []*fsmpb.Audit }
 
 func auditLogOf(txn *memdb.Txn) auditLog {
-	if l := first[*auditLog](txn, tableAudit, []byte{0}); l != nil {
+	if l := rowByID[*auditLog](txn, tableAudit, []byte{0}); l != nil {
 		return *l
 	}
 	return auditLog{}
 }
 
-// changeAuditLog returns the audit log for writing. The first call in a transaction stores a shallow copy, which may be
+// mutableAuditLog returns the audit log for writing. The first call in a transaction stores a shallow copy, which may be
 // modified in place until the transaction commits.
-func (w *entryTxn) changeAuditLog() *auditLog {
+func (w *entryTxn) mutableAuditLog() *auditLog {
 	if w.auditLog == nil {
 		w.auditLog = new(auditLogOf(w.txn))
 		mustInsert(w.txn, tableAudit, w.auditLog)
@@ -307,14 +307,14 @@ func (w *entryTxn) changeAuditLog() *auditLog {
 	return w.auditLog
 }
 
-// from returns the records whose sequence number is at least seq.
-func (l auditLog) from(seq uint64) []*fsmpb.Audit {
+// recordsFrom returns the records whose sequence number is at least seq.
+func (l auditLog) recordsFrom(seq uint64) []*fsmpb.Audit {
 	at, _ := slices.BinarySearchFunc(l.records, seq, func(a *fsmpb.Audit, seq uint64) int { return cmp.Compare(a.GetSeq(), seq) })
 	return l.records[at:]
 }
 
-// by returns the record with the sequence number, or nil if it is not kept.
-func (l auditLog) by(seq uint64) *fsmpb.Audit {
+// recordAt returns the record with the sequence number, or nil if it is not kept.
+func (l auditLog) recordAt(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 {
 		return nil
 	}
@@ -322,7 +322,7 @@ func (l auditLog) by(seq uint64) *fsmpb.Audit {
 	if at := seq - l.records[0].GetSeq(); at < uint64(len(l.records)) && l.records[at].GetSeq() == seq {
 		return l.records[at]
 	}
-	if rest := l.from(seq); len(rest) > 0 && rest[0].GetSeq() == seq {
+	if rest := l.recordsFrom(seq); len(rest) > 0 && rest[0].GetSeq() == seq {
 		return rest[0]
 	}
 	return nil
@@ -339,8 +339,8 @@ func (l *auditLog) dropOldest(seq uint64) *fsmpb.Audit {
 	return oldest
 }
 
-// restore appends a record that was read from a snapshot.
-func (l *auditLog) restore(a *fsmpb.Audit) error {
+// appendFromSnapshot appends a record that was read from a snapshot.
+func (l *auditLog) appendFromSnapshot(a *fsmpb.Audit) error {
 	if n := len(l.records); n > 0 && a.GetSeq() <= l.records[n-1].GetSeq() {
 		return fmt.Errorf("audit record %d after %d: %w", a.GetSeq(), l.records[n-1].GetSeq(), ErrDamaged)
 	}
@@ -348,11 +348,11 @@ func (l *auditLog) restore(a *fsmpb.Audit) error {
 	return nil
 }
 
-// recordAct audits an operation that happens outside the state machine, such as a change of the Raft configuration or a read.
+// recordExternalAction audits an operation that happens outside the state machine, such as a change of the Raft configuration or a read.
 // The record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record
 // follows. Any operation name is accepted, because a list of known names could differ between members that run different
 // versions.
-func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
+func (w *entryTxn) recordExternalAction(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
 		return Result{Refusal: refuseOperationUnnamed()}
 	}
@@ -360,7 +360,7 @@ func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 		w.record(auditaction.Named(c.GetAction()), c.GetObject(), c.GetDetail())
 		return Result{}
 	}
-	w.append(&fsmpb.Audit{
+	w.appendAuditRecord(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(),
 		Action: truncate(c.GetAction()), Object: truncate(c.GetObject()), Detail: truncate(c.GetDetail()),
 		Outcome: audit.Refused(truncate(c.GetFailed())),

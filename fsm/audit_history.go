@@ -26,7 +26,7 @@ type KeyRecords struct {
 // It reads the log backward from the key's present holder and pool. So it also finds a pod whose grant has left the log, or
 // has no list of keys.
 func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
-	s := keySearch{key: k, name: hexName(k.GetPubkey()), pool: v.PoolOf(k), log: auditLogOf(v.txn)}
+	s := keyHistorySearch{key: k, name: hexName(k.GetPubkey()), pool: v.PoolOf(k), log: auditLogOf(v.txn)}
 	if h := k.GetHolder(); h != nil {
 		s.holder = recordedPod{name: h.FullName(), uid: h.GetUid()}
 	}
@@ -37,15 +37,15 @@ func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
 	}
 	slices.SortFunc(s.Records, func(a, b *fsmpb.Audit) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
 	s.Records = slices.Compact(s.Records)
-	s.beginAtArrival()
+	s.dropBeforeArrival()
 	return s.KeyRecords
 }
 
 // recordedPod is a pod as records name it. The zero value stands for no pod.
 type recordedPod struct{ name, uid string }
 
-// owns reports whether the record is about the pod's allocation.
-func (p recordedPod) owns(a *fsmpb.Audit) bool {
+// isSubjectOf reports whether the record is about the pod's allocation.
+func (p recordedPod) isSubjectOf(a *fsmpb.Audit) bool {
 	if p.name == "" || a.GetObject() != p.name || wasRefused(a) {
 		return false
 	}
@@ -57,7 +57,8 @@ func wasRefused(a *fsmpb.Audit) bool {
 	return a.GetOutcome() != "" && a.GetOutcome() != audit.OutcomeDone
 }
 
-type keySearch struct {
+// keyHistorySearch walks the audit log backwards, and collects the records that concern one key.
+type keyHistorySearch struct {
 	KeyRecords
 
 	key  *fsmpb.Key
@@ -69,7 +70,7 @@ type keySearch struct {
 }
 
 // visit steps back over a record, and reports whether the record concerns the key.
-func (s *keySearch) visit(a *fsmpb.Audit) bool {
+func (s *keyHistorySearch) visit(a *fsmpb.Audit) bool {
 	// An object can be a list of keys. One with a slash is a pod or a cloud, whose name a user has chosen.
 	namesKey := strings.Contains(a.GetObject(), s.name) && !strings.Contains(a.GetObject(), "/")
 	if wasRefused(a) {
@@ -94,10 +95,10 @@ func (s *keySearch) visit(a *fsmpb.Audit) bool {
 			s.pool = move.From
 		}
 	}
-	return namesKey || s.holder.owns(a)
+	return namesKey || s.holder.isSubjectOf(a)
 }
 
-func (s *keySearch) visitList(a *fsmpb.Audit) bool {
+func (s *keyHistorySearch) visitList(a *fsmpb.Audit) bool {
 	detail, list := audit.CutKeyList(a.GetAction(), a.GetDetail())
 	if list == "" {
 		return s.visitUnlisted(a)
@@ -120,11 +121,11 @@ func (s *keySearch) visitList(a *fsmpb.Audit) bool {
 
 // visitUnlisted handles a record from before [recordsListKeys]. The holder certainly had the key after its last grant, but
 // perhaps not before.
-func (s *keySearch) visitUnlisted(a *fsmpb.Audit) bool {
+func (s *keyHistorySearch) visitUnlisted(a *fsmpb.Audit) bool {
 	if actionOf(a) != auditaction.KeyHistory && s.Unlisted == nil {
 		s.Unlisted = a
 	}
-	if actionOf(a) != auditaction.AllocationGrant || !s.holder.owns(a) {
+	if actionOf(a) != auditaction.AllocationGrant || !s.holder.isSubjectOf(a) {
 		return false
 	}
 	s.holder = recordedPod{}
@@ -132,9 +133,9 @@ func (s *keySearch) visitUnlisted(a *fsmpb.Audit) bool {
 }
 
 // addEndOfHolder adds how a pod ended after the key was retired out of it. The pod had the keystore until then.
-func (s *keySearch) addEndOfHolder(drop *fsmpb.Audit) {
-	for _, a := range s.log.from(drop.GetSeq()) {
-		if !s.holder.owns(a) {
+func (s *keyHistorySearch) addEndOfHolder(drop *fsmpb.Audit) {
+	for _, a := range s.log.recordsFrom(drop.GetSeq()) {
+		if !s.holder.isSubjectOf(a) {
 			continue
 		}
 		switch action := actionOf(a); {
@@ -147,7 +148,7 @@ func (s *keySearch) addEndOfHolder(drop *fsmpb.Audit) {
 }
 
 // isCoveredBy reports whether the pause of a pod, a pool or all keys applies to the key.
-func (s *keySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
+func (s *keyHistorySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_POD:
 		return t.GetName() == s.holder.name && cmp.Or(t.GetPool(), s.pool) == s.pool
@@ -158,9 +159,9 @@ func (s *keySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
 	}
 }
 
-// beginAtArrival drops what happened before the cluster had the key. Unless the cluster has generated the key, earlier restores
+// dropBeforeArrival drops what happened before the cluster had the key. Unless the cluster has generated the key, earlier restores
 // stay, because one of them may have made the cluster forget it. So do the key's own pauses, which name the pods that had it.
-func (s *keySearch) beginAtArrival() {
+func (s *keyHistorySearch) dropBeforeArrival() {
 	isPause := func(a *fsmpb.Audit) bool { return strings.HasPrefix(a.GetAction(), "signing.") }
 	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool { return !isPause(a) && !strings.HasPrefix(a.GetAction(), "restore.") })
 	if at < 0 {

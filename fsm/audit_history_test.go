@@ -42,7 +42,7 @@ func requireTrueHistories(t *rapid.T, log []taken) {
 			require.NoError(t, err)
 			after := m.View()
 			if after.Meta().GetRestore().GetNumber() != before.Meta().GetRestore().GetNumber() {
-				backup, err := decode(before.Staged())
+				backup, err := decodeSnapshot(before.Staged())
 				require.NoError(t, err)
 				before = backup.view()
 			}
@@ -93,7 +93,7 @@ func (r *replica) recordsOfKey(pubkey []byte, after uint64) (lines []string) {
 func TestHistoryOfRetiredKeyHasTheEndOfItsPod(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	start := r.View().AuditHead().Seq
 	download := &fsmpb.Allocate{Pod: testPod("a", "1"), Keys: 1, Disclose: true}
 	r.ok(download)
@@ -118,7 +118,7 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 	}
 	r.ok(&fsmpb.PutPool{Name: "p", Settings: poolSettings(1)})
 	pause(AllTarget())
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	r.ask("a", "1", 1)
 	r.ask("b", "2", 1)
 	pause(PodTarget(testPod("a", "")), PodTarget(testPod("b", "")), PoolTarget("p"), PoolTarget(DefaultPool), KeyTarget(keys[1]))
@@ -127,7 +127,7 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 	pause(PoolTarget("p"), PoolTarget(DefaultPool), KeyTarget(keys[0]), AllTarget())
 	r.retire(RetiredOperator, keys[0])
 	r.ok(&fsmpb.PutPool{Name: "q", Settings: poolSettings(1)})
-	imported := []*fsmpb.ImportedKey{{Pubkey: keys[0], Sealed: under(1, "k")}, {Pubkey: pubkey(99), Sealed: under(1, "k")}}
+	imported := []*fsmpb.ImportedKey{{Pubkey: keys[0], Sealed: ciphertextUnder(1, "k")}, {Pubkey: pubkey(99), Sealed: ciphertextUnder(1, "k")}}
 	r.ok(&fsmpb.ImportKeys{Keys: imported, Pool: "q"})
 	pauses := slices.DeleteFunc(r.recordsOfKey(keys[0], 0), func(line string) bool { return !strings.HasPrefix(line, "signing.pause") })
 	require.Equal(t, []string{
@@ -139,7 +139,7 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 func TestHistoryFindsThePodFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, RevocationLevel)
-	key := r.stock(1)[0]
+	key := r.addFreeKeys(1)[0]
 	r.ask("a", "1", 1)
 	unlisted := r.View().AuditHead().Seq
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: HistoryLevel})
@@ -149,7 +149,7 @@ func TestHistoryFindsThePodFromBeforeAnUpgrade(t *testing.T) {
 		"allocation.grant ns/a", "allocation.rest ns/a", "allocation.proof ns/a", "allocation.free ns/a",
 	}, r.recordsOfKey(key, 0))
 	require.Equal(t, unlisted, r.View().RecordsOfKey(r.View().Key(key)).Unlisted.GetSeq())
-	newer := r.stock(2)[1]
+	newer := r.addFreeKeys(2)[1]
 	require.Nil(t, r.View().RecordsOfKey(r.View().Key(newer)).Unlisted)
 }
 
@@ -157,7 +157,7 @@ func TestLongListOfKeysContinuesInFurtherRecords(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	var retired [][]byte
-	for pair := range slices.Chunk(r.stock(1000), 2) {
+	for pair := range slices.Chunk(r.addFreeKeys(1000), 2) {
 		retired = append(retired, pair[0])
 	}
 	r.retire(RetiredOperator, retired...)

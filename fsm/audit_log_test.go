@@ -38,12 +38,12 @@ func TestAuditLogWithMissingRecord(t *testing.T) {
 	t.Parallel()
 	var l auditLog
 	for _, seq := range []uint64{4, 6, 7} {
-		require.NoError(t, l.restore(&fsmpb.Audit{Seq: seq}))
+		require.NoError(t, l.appendFromSnapshot(&fsmpb.Audit{Seq: seq}))
 	}
-	require.ErrorIs(t, l.restore(&fsmpb.Audit{Seq: 7}), ErrDamaged)
+	require.ErrorIs(t, l.appendFromSnapshot(&fsmpb.Audit{Seq: 7}), ErrDamaged)
 	for seq, want := range []uint64{0, 0, 0, 0, 4, 0, 6, 7, 0} {
-		require.Equal(t, want, l.by(uint64(seq)).GetSeq())
+		require.Equal(t, want, l.recordAt(uint64(seq)).GetSeq())
 	}
-	require.Len(t, l.from(5), 2)
+	require.Len(t, l.recordsFrom(5), 2)
 	require.Nil(t, l.dropOldest(3))
 }

@@ -22,14 +22,14 @@ const (
 // to gain access. Repeated refusals and refusals beyond the rate limit are only counted. The next refusal that is recorded
 // includes that count. Refusals that ask the client to retry are not recorded.
 func (w *entryTxn) recordRefusal(refusal *Refusal) {
-	if !w.audited() || isInternal(w.cmd.GetCaller()) ||
+	if !w.isAudited() || isInternalCaller(w.cmd.GetCaller()) ||
 		refusal.Code == StaleSession || refusal.Code == PoolShort || refusal.Code == RestoreUnconfirmed {
 		return
 	}
-	about := subjectOf(w.cmd)
+	subject := subjectOf(w.cmd)
 	a := &fsmpb.Audit{
-		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action.Name(),
-		Object: truncate(about.object), Outcome: audit.Refused(string(refusal.Code)),
+		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: subject.action.Name(),
+		Object: truncate(subject.object), Outcome: audit.Refused(string(refusal.Code)),
 	}
 	if w.isRepeatedRefusal(a) || !w.mayRecordRefusal() {
 		w.meta.AuditLeftOut++
@@ -41,7 +41,7 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 		a.Detail = truncate(leftOut + a.GetDetail())
 		w.meta.AuditLeftOut = 0
 	}
-	w.append(a)
+	w.appendAuditRecord(a)
 }
 
 // describeRefusal returns the two parts of a record's detail: how many refusals were not recorded, and this refusal.
@@ -52,8 +52,8 @@ func (w *entryTxn) describeRefusal(refusal *Refusal) (leftOut, detail string) {
 	return audit.LeftOut(w.meta.GetAuditLeftOut()), refusal.Detail
 }
 
-// isInternal reports whether a member or a controller proposed the command.
-func isInternal(c *fsmpb.Caller) bool {
+// isInternalCaller reports whether a member or a controller proposed the command.
+func isInternalCaller(c *fsmpb.Caller) bool {
 	return c.GetName() == "" || c.GetRole() == "duty" || c.GetRole() == "member"
 }
 
@@ -62,7 +62,7 @@ func (w *entryTxn) isRepeatedRefusal(a *fsmpb.Audit) bool {
 	log := auditLogOf(w.txn)
 	newest := w.meta.GetNextAudit()
 	for seq := newest; seq > 0 && newest-seq < refusalLookback; seq-- {
-		b := log.by(seq)
+		b := log.recordAt(seq)
 		if b == nil {
 			return false
 		}

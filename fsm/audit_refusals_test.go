@@ -12,7 +12,7 @@ import (
 func TestRefusalsAreRecordedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.ask("a", "1", 1)
 	before := r.View().AuditHead().Seq
 	stale := &fsmpb.Release{Namespace: "ns", Pod: "a", Fence: 999}

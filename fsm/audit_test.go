@@ -36,7 +36,7 @@ func of(list []audit.Record, action string) []audit.Record {
 func TestAuditSaysWhoDidWhatWhere(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(2)
+	r.addFreeKeys(2)
 	c := command(r.term, 7, &fsmpb.Allocate{Pod: testPod("a", "u-1"), Keys: 2, Disclose: true})
 	c.Caller = &fsmpb.Caller{Name: "init", Role: "operator", Remote: "192.0.2.7"}
 	c.RequestId = "req-1"
@@ -58,7 +58,7 @@ func TestAuditSaysWhoDidWhatWhere(t *testing.T) {
 func itoa(n uint64) string { return strings.TrimSuffix(plural(int(n), ""), " s") }
 
 // A controller has no address of its own.
-func TestDutiesAreNamedWithTheirNode(t *testing.T) {
+func TestControllersAreNamedWithTheirNode(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	c := command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 3})
@@ -172,7 +172,7 @@ func TestAuditKeepsTheNewest(t *testing.T) {
 	w = beginEntry(r.store.Load().db, r.index, r.term) // a changed record is detected
 	changed := proto.CloneOf(r.View().AuditBy(kept[2].Seq))
 	changed.Detail += "."
-	log := w.changeAuditLog()
+	log := w.mutableAuditLog()
 	log.records = slices.Clone(log.records)
 	log.records[2] = changed
 	w.commit()
@@ -210,13 +210,13 @@ func TestOldStatesThatDroppedRecordsAreKept(t *testing.T) {
 	r := newReplica(t)
 	w := beginEntry(r.store.Load().db, r.index, r.term)
 	w.cmd = &fsmpb.Command{Version: 1}
-	w.dropAudit()
+	w.dropOldestAuditRecord()
 	w.commit()
 	require.Equal(t, audit.Head{Seq: 1}, r.View().AuditAnchor())
 	require.NoError(t, r.View().Check())
 	w = beginEntry(r.store.Load().db, r.index, r.term)
 	w.cmd = &fsmpb.Command{Version: CommandVersion}
-	w.dropAudit()
+	w.dropOldestAuditRecord()
 	w.commit()
 	require.NotEmpty(t, r.View().AuditAnchor().Hash)
 	require.NoError(t, r.View().Check())

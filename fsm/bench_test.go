@@ -14,7 +14,7 @@ import (
 // entries.
 func BenchmarkAllocateRelease(b *testing.B) {
 	r := newReplica(b)
-	r.stock(1000)
+	r.addFreeKeys(1000)
 	for b.Loop() {
 		answer, ok := r.do(&fsmpb.Allocate{Pod: testPod("a", "1"), Keys: 1}).Value.(Allocated)
 		require.True(b, ok)
@@ -27,7 +27,7 @@ func BenchmarkAllocateRelease(b *testing.B) {
 // BenchmarkAllocate64 allocates and releases 64 keys.
 func BenchmarkAllocate64(b *testing.B) {
 	r := newReplica(b)
-	r.stock(1000)
+	r.addFreeKeys(1000)
 	for b.Loop() {
 		answer, ok := r.do(&fsmpb.Allocate{Pod: testPod("a", "1"), Keys: 64}).Value.(Allocated)
 		require.True(b, ok)

@@ -95,11 +95,11 @@ func (w cloudTxn) nextGeneration() uint64 {
 
 // NextGeneration returns the generation number that will be assigned the next time any cloud is instantiated or has its key
 // rotated.
-func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGeneration }
+func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + generationStep }
 
-// perGeneration is how far the counter Meta.Generation advances when a logical cloud is instantiated or has its key rotated.
+// generationStep is how far the counter Meta.Generation advances when a logical cloud is instantiated or has its key rotated.
 // Each of these actions needs two new numbers: first a revision for the cloud's plan, and then a generation for the cloud.
-const perGeneration = 2
+const generationStep = 2
 
 // actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
 func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
@@ -111,12 +111,12 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	var refusal *Refusal
 	switch a.GetAction() {
 	case fsmpb.ActOnCloud_ACTION_INSTANTIATE:
-		c.Plan, refusal = w.plan(c)
+		c.Plan, refusal = w.buildPlan(c)
 		if refusal == nil {
 			w.beginGeneration(c)
 		}
 	case fsmpb.ActOnCloud_ACTION_UPDATE:
-		c.Plan, refusal = w.plan(c)
+		c.Plan, refusal = w.buildPlan(c)
 		if refusal == nil {
 			w.applyPlan(c, PlannedSettings(o.GetCloud()))
 		}
@@ -126,7 +126,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	case fsmpb.ActOnCloud_ACTION_TERMINATE:
 		w.terminate(c)
 	case fsmpb.ActOnCloud_ACTION_STOP:
-		refusal = w.stop(c)
+		refusal = w.stopCloudAction(c)
 	}
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -177,9 +177,9 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// stop marks a logical cloud's unfinished instantiation or termination as failed. This allows the cloud to be deleted even if
+// stopCloudAction marks a logical cloud's unfinished instantiation or termination as failed. This allows the cloud to be deleted even if
 // one of its Kubernetes clusters is unreachable. The leader keeps retrying the action until the cloud is deleted.
-func (w cloudTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
+func (w cloudTxn) stopCloudAction(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
 		return refuseCloudStopped(c.GetProject(), c.GetMetadata().GetName())
@@ -261,13 +261,13 @@ func isStuck(row *fsmpb.Certificate) bool {
 	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }
 
-// plan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (a "level 0"
+// buildPlan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (a "level 0"
 // cloud in EMCO) is empty.
-func (w cloudTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
+func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	project := c.GetProject()
 	name := c.GetMetadata().GetName()
 	p := &fsmpb.CloudPlan{}
-	if c.GetAdmin() && len(gather(objectsUnder(w.txn, kindReference, project, name))) > 0 {
+	if c.GetAdmin() && len(collectRows(objectsUnder(w.txn, kindReference, project, name))) > 0 {
 		p.Revision = w.nextGeneration()
 		return p, nil
 	}
@@ -303,9 +303,9 @@ func (w cloudTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 
 // checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes cluster, or still has
 // objects in it. The users of both clouds would otherwise have each other's rights.
-func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r location) *Refusal {
-	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
-		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
+func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r clusterLocation) *Refusal {
+	for _, k := range w.registrationsOfSameCluster(r.GetProvider(), r.GetCluster()) {
+		for other := range certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName()) {
 			if other.GetProject() == c.GetProject() || other.GetRemoved() {
 				continue
 			}

@@ -15,8 +15,8 @@ const (
 	maxRequestName = 253
 	// maxCertificate is the maximum length of a certificate in PEM, in bytes.
 	maxCertificate = 64 << 10
-	// maxObserve is the maximum number of observations or requests in one command.
-	maxObserve = 1024
+	// maxObservations is the maximum number of observations or requests in one command.
+	maxObservations = 1024
 	// maxCloudKey is the maximum length, in bytes, of each part of a cloud's key.
 	maxCloudKey = 16 << 10
 	maxRemarks  = 16
@@ -30,7 +30,7 @@ const CodeStuck = "stuck"
 // command is refused if a key is already stored for that generation.
 func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
-	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
+	switch cloud := w.cloudForUser(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
 		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
 	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "", HasIdentity(cloud, c.GetGeneration()):
@@ -44,8 +44,8 @@ func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	if refusal := w.seal().checkCiphertext(c.GetKey().GetSealed()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if n := len(c.GetRequests()); n > maxObserve {
-		return Result{Refusal: refuseCloudRequestCountInvalid(n, maxObserve)}
+	if n := len(c.GetRequests()); n > maxObservations {
+		return Result{Refusal: refuseCloudRequestCountInvalid(n, maxObservations)}
 	}
 	w.storeKey(o, c.GetGeneration(), c.GetKey())
 	w.record(auditaction.CloudKey, objectPath(o),
@@ -74,8 +74,8 @@ type Requested int
 // requestCertificates records certificate requests before they are created in Kubernetes. It skips outdated requests, and is
 // refused if all of them are outdated.
 func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
-	if n := len(c.GetRequests()); n == 0 || n > maxObserve {
-		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObserve)}
+	if n := len(c.GetRequests()); n == 0 || n > maxObservations {
+		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObservations)}
 	}
 	done := 0
 	for _, r := range c.GetRequests() {
@@ -92,8 +92,8 @@ func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 // recordRequest records a certificate request, and reports whether it did. It skips a request that is outdated or invalid.
 // The certificate must be in the state "wanted", or in the state "issued" if the request is a renewal.
 func (w cloudTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
-	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
-	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
+	old := w.certificateForUser(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
+	cloud := w.cloudForUser(r.GetProject(), r.GetCloud(), r.GetGeneration())
 	switch {
 	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, cloud.GetGeneration() != r.GetGeneration(),
 		old.GetGeneration() != r.GetGeneration(),
@@ -132,7 +132,7 @@ func (w cloudTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 // is refused if those credentials are outdated or not ready.
 func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
-	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())
+	cloud := w.cloudForUser(c.GetProject(), c.GetCloud(), c.GetGeneration())
 	switch {
 	case o == nil:
 		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
@@ -142,7 +142,7 @@ func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 		return Result{Refusal: refuseKubeconfigWithoutReference()}
 	}
 	for _, reference := range c.GetReferences() {
-		if row := w.certificateFor(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" &&
+		if row := w.certificateForUser(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" &&
 			row.GetAccountRevision() == 0 {
 			return Result{Refusal: refuseCertificateMissing(objectText(o), truncate(reference), c.GetGeneration())}
 		}
@@ -161,8 +161,8 @@ type Observed int
 // observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations about an earlier
 // generation or an earlier certificate request. The command is refused if all observations are skipped.
 func (w cloudTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
-	if n := len(c.GetObservations()); n == 0 || n > maxObserve {
-		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
+	if n := len(c.GetObservations()); n == 0 || n > maxObservations {
+		return Result{Refusal: refuseObservationCountInvalid(n, maxObservations)}
 	}
 	done := 0
 	var refusal *Refusal
@@ -179,7 +179,7 @@ func (w cloudTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 }
 
 func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
-	old := w.certificateFor(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
+	old := w.certificateForUser(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 	if old == nil || old.GetGeneration() != o.GetGeneration() {
 		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
 	}

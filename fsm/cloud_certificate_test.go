@@ -33,11 +33,11 @@ func TestAKeyIsInstalledOnce(t *testing.T) {
 		r.refused(Invalid, c)
 	}
 	late := key()
-	late.Key.Sealed = under(7, "x")
+	late.Key.Sealed = ciphertextUnder(7, "x")
 	r.refused(StaleSeal, late)
 	r.ok(key())
 	other := key()
-	other.Key.Sealed = under(1, "of another leader")
+	other.Key.Sealed = ciphertextUnder(1, "of another leader")
 	r.refused(Exists, other)
 	require.Equal(t, testCloudKey(g).GetSealed(), r.View().Cloud("p", "c").GetKey().GetSealed())
 }

@@ -12,10 +12,10 @@ import (
 
 // checkObjects checks the invariants of logical clouds. The parents of every object must exist, and a cloud must have no key
 // or certificate from an earlier generation.
-func (c *checker) checkObjects() {
+func (c *invariantChecker) checkObjects() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	generations := make(map[uint64]string)
-	for o := range lowerBound[*fsmpb.Object](c.view.txn, tableObjects, nil) {
+	for o := range rowsFrom[*fsmpb.Object](c.view.txn, tableObjects, nil) {
 		if refusal := checkObject(o); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
@@ -23,7 +23,7 @@ func (c *checker) checkObjects() {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
 		if k := o.GetUserKey(); k != nil {
-			if of := w.clouds().cloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
+			if of := w.clouds().cloudForUser(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
 				c.failf("%s belongs to no user", objectText(o))
 			}
 		}
@@ -31,12 +31,12 @@ func (c *checker) checkObjects() {
 			c.checkCloud(o, cloud, generations)
 		}
 	}
-	for row := range lowerBound[*fsmpb.Certificate](c.view.txn, tableCertificates, nil) {
+	for row := range rowsFrom[*fsmpb.Certificate](c.view.txn, tableCertificates, nil) {
 		c.checkCertificate(w, row)
 	}
 }
 
-func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generations map[uint64]string) {
+func (c *invariantChecker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generations map[uint64]string) {
 	g := cloud.GetGeneration()
 	if created := cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_CREATED; created != (g == 0) || created != (cloud.GetPlan() == nil) ||
 		g > c.meta.GetGeneration() {
@@ -62,7 +62,7 @@ func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generat
 }
 
 // checkUsers checks that every user of the cloud has a certificate row for every Kubernetes cluster in the plan.
-func (c *checker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
+func (c *invariantChecker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
 	if cloud.GetKey() != nil && userName(cloud, cloud.GetGeneration()) == "" {
 		c.failf("%s has the key of a removed user", objectText(o))
 	}
@@ -80,8 +80,8 @@ func (c *checker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
 	}
 }
 
-func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
-	cloud := w.clouds().cloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
+func (c *invariantChecker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
+	cloud := w.clouds().cloudForUser(row.GetProject(), row.GetCloud(), row.GetGeneration())
 	name := certificatePath(row)
 	switch {
 	case cloud == nil:
@@ -99,7 +99,7 @@ func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
 	c.checkCertificateState(row, cloud)
 }
 
-func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) {
+func (c *invariantChecker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) {
 	name := certificatePath(row)
 	mayGetCertificate := !row.GetRemoving() && row.GetState() != certificateNotNeeded
 	if HasIdentity(cloud, row.GetGeneration()) && (mayGetCertificate || cloud.GetKey() != nil) {
@@ -166,7 +166,7 @@ func hasInvalidUser(c *fsmpb.LogicalCloud) bool {
 func generationName(generation uint64) string { return strconv.FormatUint(generation, 10) }
 
 func (w cloudTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
-	return gather(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
+	return collectRows(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
 // CloudFor returns a logical cloud with the name, generation number and key of one of its users filled in. The argument
@@ -176,10 +176,10 @@ func (w cloudTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 // If no user has that number, the result has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud
 // does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
-	return (&entryTxn{txn: v.txn}).clouds().cloudFor(project, name, generation)
+	return (&entryTxn{txn: v.txn}).clouds().cloudForUser(project, name, generation)
 }
 
-func (w cloudTxn) cloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
+func (w cloudTxn) cloudForUser(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	o := w.cloud(project, name)
 	settings := o.GetCloud().GetPlan().GetSettings()
 	if settings == nil {
@@ -200,14 +200,14 @@ func (w cloudTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logic
 // reference selects the cluster, and generation is the user's unique number. If the user has no separate row, the result is
 // the cloud's main row for that cluster (see [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
-	return (&entryTxn{txn: v.txn}).clouds().certificateFor(project, cloud, reference, generation)
+	return (&entryTxn{txn: v.txn}).clouds().certificateForUser(project, cloud, reference, generation)
 }
 
-func (w cloudTxn) certificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
-	if row := first[*fsmpb.Certificate](w.txn, tableCertificates, path(project, cloud, reference, generationName(generation))); row != nil {
+func (w cloudTxn) certificateForUser(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
+	if row := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, pathKey(project, cloud, reference, generationName(generation))); row != nil {
 		return row
 	}
-	return first[*fsmpb.Certificate](w.txn, tableCertificates, path(project, cloud, reference))
+	return rowByID[*fsmpb.Certificate](w.txn, tableCertificates, pathKey(project, cloud, reference))
 }
 
 // storeKey stores the key of a user of a cloud.

@@ -34,7 +34,7 @@ func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 
 // hasClouds reports whether a Kubernetes cluster has, or may have, objects of a logical cloud.
 func (w cloudTxn) hasClouds(provider, cluster string) bool {
-	for row := range certificatesOn(w.txn, indexOn, provider, cluster) {
+	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, provider, cluster) {
 		if !row.GetRemoved() {
 			return true
 		}
@@ -42,12 +42,12 @@ func (w cloudTxn) hasClouds(provider, cluster string) bool {
 	return false
 }
 
-// sameKubernetes returns all registrations of the same Kubernetes cluster, starting with the given one.
-func (w cloudTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesCluster {
-	mine := w.object(kindCluster, provider, cluster).GetCluster()
-	list := []*fsmpb.KubernetesCluster{mine}
+// registrationsOfSameCluster returns all registrations of the same Kubernetes cluster, starting with the given one.
+func (w cloudTxn) registrationsOfSameCluster(provider, cluster string) []*fsmpb.KubernetesCluster {
+	registration := w.object(kindCluster, provider, cluster).GetCluster()
+	list := []*fsmpb.KubernetesCluster{registration}
 	for o := range objectsUnder(w.txn, kindCluster) {
-		if k := o.GetCluster(); k != mine && mine.GetUid() != "" && k.GetUid() == mine.GetUid() {
+		if k := o.GetCluster(); k != registration && registration.GetUid() != "" && k.GetUid() == registration.GetUid() {
 			list = append(list, k)
 		}
 	}
@@ -116,11 +116,11 @@ func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 // it has clusters. Objects that were applied directly to those clusters would otherwise never be removed.
 func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
-	via := o.GetProvider().GetRsync()
-	if via == nil && !o.GetCluster().GetMonitor() {
+	rsync := o.GetProvider().GetRsync()
+	if rsync == nil && !o.GetCluster().GetMonitor() {
 		return nil
 	}
-	if refusal := w.requireLevel(ExportLevel); refusal != nil || via == nil {
+	if refusal := w.requireLevel(ExportLevel); refusal != nil || rsync == nil {
 		return refusal
 	}
 	name := o.GetProvider().GetMetadata().GetName()
@@ -129,21 +129,21 @@ func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 			return refuseProviderHasClusters(name)
 		}
 	}
-	return w.seal().checkCiphertext(via.GetSealed())
+	return w.seal().checkCiphertext(rsync.GetSealed())
 }
 
 // keepRsync carries a provider's rsync connection over from the old object if the new object has none. Clients cannot read
 // the connection, so they cannot include it in an update.
-func keepRsync(old, asked *fsmpb.Object) {
-	if p := asked.GetProvider(); p != nil && p.GetRsync() == nil {
+func keepRsync(old, requested *fsmpb.Object) {
+	if p := requested.GetProvider(); p != nil && p.GetRsync() == nil {
 		p.Rsync = old.GetProvider().GetRsync()
 	}
 }
 
-// resealProvider replaces the ciphertext of a provider's connection to rsync.
-func (w cloudTxn) resealProvider(r *fsmpb.Resealed, same func([]byte) bool) bool {
+// storeReencryptedProvider replaces the ciphertext of a provider's connection to rsync.
+func (w cloudTxn) storeReencryptedProvider(r *fsmpb.Resealed, same func([]byte) bool) bool {
 	o := proto.CloneOf(w.object(kindProvider, r.GetProvider()))
-	if !same(sealedIn(o)) {
+	if !same(ciphertextOf(o)) {
 		return false
 	}
 	o.GetProvider().Rsync.Sealed = r.GetSealed()

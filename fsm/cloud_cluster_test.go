@@ -27,7 +27,7 @@ func TestAClusterStaysTheOneWithCloudsInIt(t *testing.T) {
 	require.Equal(t, audits, r.View().Meta().GetNextAudit(), "nothing new")
 	r.refused(WrongState, identify("1"))
 	other := testCluster("cp", "k")
-	other.GetCluster().Sealed = under(1, "of another cluster")
+	other.GetCluster().Sealed = ciphertextUnder(1, "of another cluster")
 	other.GetCluster().Uid = "1"
 	r.ok(&fsmpb.PutObject{Object: other, Replace: true})
 	require.Equal(t, "2", r.View().KubernetesCluster("cp", "k").GetUid(), "that is not for an operator to say")

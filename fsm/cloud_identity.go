@@ -51,12 +51,12 @@ func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 
 // HasIdentity reports whether the user with this generation number has an identity in the cloud's plan.
 func HasIdentity(c *fsmpb.LogicalCloud, generation uint64) bool {
-	return plansUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
+	return planHasUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
 }
 
 // IsTeam reports whether the user with this generation number has a group as its identity in the cloud's plan.
 func IsTeam(c *fsmpb.LogicalCloud, generation uint64) bool {
-	return plansUser(c, func(u *fsmpb.CloudUser) bool {
+	return planHasUser(c, func(u *fsmpb.CloudUser) bool {
 		return u.GetGeneration() == generation && u.GetIdentity().GetGroup() != ""
 	})
 }
@@ -72,13 +72,13 @@ func IdentitiesSuspended(c *fsmpb.LogicalCloud) bool {
 	return slices.ContainsFunc(usersWithIdentity(c), func(user string) bool { return wantedIdentity(c, user).GetSuspended() })
 }
 
-// signsIn reports whether a user has an identity, or has one that is being added or removed.
-func signsIn(c *fsmpb.LogicalCloud, user string) bool {
-	planned := IsUp(c) && plansUser(c, func(u *fsmpb.CloudUser) bool { return u.GetName() == user && u.GetIdentity() != nil })
+// hasIdentity reports whether a user has an identity, or has one that is being added or removed.
+func hasIdentity(c *fsmpb.LogicalCloud, user string) bool {
+	planned := IsUp(c) && planHasUser(c, func(u *fsmpb.CloudUser) bool { return u.GetName() == user && u.GetIdentity() != nil })
 	return planned || wantedIdentity(c, user) != nil
 }
 
-func plansUser(c *fsmpb.LogicalCloud, matches func(*fsmpb.CloudUser) bool) bool {
+func planHasUser(c *fsmpb.LogicalCloud, matches func(*fsmpb.CloudUser) bool) bool {
 	return slices.ContainsFunc(c.GetPlan().GetSettings().GetUsers(), matches)
 }
 
@@ -92,15 +92,15 @@ func usersWithIdentity(c *fsmpb.LogicalCloud) []string {
 
 // keepIdentities completes a cloud from a client that does not know identities. Otherwise such a client would turn every
 // person into a user with a lasting certificate.
-func keepIdentities(old, asked *fsmpb.LogicalCloud) {
-	if asked == nil {
+func keepIdentities(old, requested *fsmpb.LogicalCloud) {
+	if requested == nil {
 		return
 	}
-	users := maps.Clone(cmp.Or(asked.GetIdentities(), old.GetIdentities()).GetUsers())
-	maps.DeleteFunc(users, func(user string, _ *fsmpb.Identity) bool { return !namesUser(asked, user) })
-	asked.Identities = nil
+	users := maps.Clone(cmp.Or(requested.GetIdentities(), old.GetIdentities()).GetUsers())
+	maps.DeleteFunc(users, func(user string, _ *fsmpb.Identity) bool { return !namesUser(requested, user) })
+	requested.Identities = nil
 	if len(users) > 0 {
-		asked.Identities = &fsmpb.Identities{Users: users}
+		requested.Identities = &fsmpb.Identities{Users: users}
 	}
 }
 
@@ -149,7 +149,7 @@ func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 
 // suspendIdentities runs during a restore. A backup can name people who were removed since, just as it can have revoked tokens.
 func (w cloudTxn) suspendIdentities() {
-	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
+	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		if o.GetCloud().GetIdentities() == nil {
 			continue
 		}

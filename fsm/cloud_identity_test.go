@@ -42,7 +42,7 @@ func TestIdentityEndsWhatTheUserHad(t *testing.T) {
 	r.ok(tokenOfUser("p", "c", "u"))
 	alice := map[string]string{"u": "alice@x"}
 	r.ok(naming(alice))
-	require.Empty(t, gather(r.View().Tokens("")))
+	require.Empty(t, collectRows(r.View().Tokens("")))
 	require.Empty(t, r.people(), "until the update, she would get the certificate")
 
 	cloud := r.act(update, "p", "c")
@@ -83,7 +83,7 @@ func TestIdentitiesAndRsyncExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	r := inTwoClusters(t)
 	provider := testProvider("emco")
-	provider.GetProvider().Rsync = &fsmpb.Rsync{Sealed: under(1, "rsync")}
+	provider.GetProvider().Rsync = &fsmpb.Rsync{Sealed: ciphertextUnder(1, "rsync")}
 	r.put(provider)
 	r.put(testCluster("emco", "k"))
 	reference := testReference("p", "c", "far")

@@ -15,7 +15,7 @@ const maxKeptNamespaces = 1024
 // keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving. The fact is stored with the
 // Kubernetes cluster, because the cloud can be deleted before the leader has reached that cluster.
 func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
-	for _, row := range w.rowsOf(c) {
+	for _, row := range w.certificateRowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
 			continue
 		}
@@ -36,7 +36,7 @@ func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 // forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these namespaces from then on.
 func (w cloudTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
 	used := make(map[string]bool)
-	for row := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
+	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName()) {
 		if !row.GetRemoved() {
 			used[w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace()] = true
 		}

@@ -28,7 +28,7 @@ func testProvider(name string) *fsmpb.Object {
 
 func testCluster(provider, name string) *fsmpb.Object {
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
-		Provider: provider, Metadata: named(name), Server: "https://k", Sealed: under(1, "kubeconfig "+name),
+		Provider: provider, Metadata: named(name), Server: "https://k", Sealed: ciphertextUnder(1, "kubeconfig "+name),
 	}}}
 }
 
@@ -90,7 +90,7 @@ func (r *replica) put(o *fsmpb.Object) {
 func (r *replica) describe(project, cloud string, references ...string) {
 	r.t.Helper()
 	for _, o := range []*fsmpb.Object{testProject(project), testProvider("cp"), testCluster("cp", "k")} {
-		if first[*fsmpb.Object](r.View().txn, tableObjects, objectKey(o)) == nil {
+		if rowByID[*fsmpb.Object](r.View().txn, tableObjects, objectKey(o)) == nil {
 			r.put(o)
 		}
 	}
@@ -110,7 +110,7 @@ func (r *replica) act(a fsmpb.ActOnCloud_Action, project, cloud string) *fsmpb.L
 
 func testCloudKey(generation uint64) *fsmpb.CloudKey {
 	return &fsmpb.CloudKey{
-		Sealed: under(1, fmt.Sprint("key ", generation)), PublicKey: []byte("p"), Request: []byte("r"), CommonName: fmt.Sprint("u:", generation),
+		Sealed: ciphertextUnder(1, fmt.Sprint("key ", generation)), PublicKey: []byte("p"), Request: []byte("r"), CommonName: fmt.Sprint("u:", generation),
 	}
 }
 

@@ -15,7 +15,7 @@ type MovedClouds []string
 // moveClouds accepts that the registration o now leads to another Kubernetes cluster. Its clouds begin there from nothing. They
 // keep their plans and keys, so pending changes stay pending, and their other clusters notice nothing.
 func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
-	rows := gather(certificatesOn(w.txn, indexOn, c.GetProvider(), c.GetCluster()))
+	rows := collectRows(certificatesInCluster(w.txn, indexCertificatesByCluster, c.GetProvider(), c.GetCluster()))
 	rows = slices.DeleteFunc(rows, (*fsmpb.Certificate).GetRemoving)
 	if refusal := w.checkNamespacesIn(c.GetUid(), rows); refusal != nil {
 		return Result{Refusal: refusal}

@@ -26,43 +26,43 @@ const (
 // createOrReplace creates an object, or replaces the fields that an operator sets. The result is the stored [*fsmpb.Object].
 // Repeating a creation with the same Idempotency-Key and content changes nothing.
 func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
-	asked := operatorFields(c.GetObject())
-	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
+	requested := operatorFields(c.GetObject())
+	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(requested)); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(asked))
-	keepIdentities(old.GetCloud(), asked.GetCloud())
-	switch refusal := cmp.Or(w.checkParents(asked), w.checkIdentitiesGetTokens(asked)); {
+	old := rowByID[*fsmpb.Object](w.txn, tableObjects, objectKey(requested))
+	keepIdentities(old.GetCloud(), requested.GetCloud())
+	switch refusal := cmp.Or(w.checkParents(requested), w.checkIdentitiesGetTokens(requested)); {
 	case refusal != nil:
 		return Result{Refusal: refusal}
 	case c.GetReplace() && old == nil:
-		return Result{Refusal: refuseObjectUnknown(objectText(asked))}
+		return Result{Refusal: refuseObjectUnknown(objectText(requested))}
 	case c.GetReplace():
-		return w.replaceObject(old, asked)
-	case old != nil && old.GetCreatedWith() != "" && old.GetCreatedWith() == asked.GetCreatedWith() && sameOperatorFields(old, asked):
+		return w.replaceObject(old, requested)
+	case old != nil && old.GetCreatedWith() != "" && old.GetCreatedWith() == requested.GetCreatedWith() && sameOperatorFields(old, requested):
 		return Result{Value: old}
 	case old != nil:
-		return Result{Refusal: refuseObjectExists(objectText(asked))}
+		return Result{Refusal: refuseObjectExists(objectText(requested))}
 	}
-	if refusal := w.checkPartCount(asked); refusal != nil {
+	if refusal := w.checkPartCount(requested); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if refusal := w.checkObjectCiphertext(asked); refusal != nil {
+	if refusal := w.checkObjectCiphertext(requested); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	asked.CreatedWallMs = w.cmd.GetWallMs()
-	if cloud := asked.GetCloud(); cloud != nil {
+	requested.CreatedWallMs = w.cmd.GetWallMs()
+	if cloud := requested.GetCloud(); cloud != nil {
 		cloud.State = fsmpb.CloudState_CLOUD_STATE_CREATED
 		cloud.SinceMs = w.meta.GetClusterTimeMs()
 	}
-	if cluster := asked.GetCluster(); cluster != nil && w.follows(namespacesCanBeKept) {
+	if cluster := requested.GetCluster(); cluster != nil && w.follows(namespacesCanBeKept) {
 		// A deleted registration of the same Kubernetes cluster may have kept namespaces.
 		cluster.KeptUnknownUpTo = w.meta.GetGeneration()
 	}
-	w.putObject(asked)
-	w.recordObject(asked, "create")
-	w.recordIdentities(nil, asked)
-	return Result{Value: asked}
+	w.putObject(requested)
+	w.recordObject(requested, "create")
+	w.recordIdentities(nil, requested)
+	return Result{Value: requested}
 }
 
 // operatorFields returns a copy of an object with only the fields that an operator sets.
@@ -110,23 +110,23 @@ func sameOperatorFields(a, b *fsmpb.Object) bool {
 	return proto.Equal(a, b)
 }
 
-func (w cloudTxn) replaceObject(old, asked *fsmpb.Object) Result {
-	keepRsync(old, asked)
-	if sameOperatorFields(old, asked) && (asked.GetCloud() != nil || bytes.Equal(sealedIn(old), sealedIn(asked))) {
+func (w cloudTxn) replaceObject(old, requested *fsmpb.Object) Result {
+	keepRsync(old, requested)
+	if sameOperatorFields(old, requested) && (requested.GetCloud() != nil || bytes.Equal(ciphertextOf(old), ciphertextOf(requested))) {
 		return Result{Value: old}
 	}
-	if refusal := w.checkReplace(old, asked); refusal != nil {
+	if refusal := w.checkReplace(old, requested); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if refusal := w.checkObjectCiphertext(asked); refusal != nil {
+	if refusal := w.checkObjectCiphertext(requested); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	asked.CreatedWith = old.GetCreatedWith()
-	asked.CreatedWallMs = old.GetCreatedWallMs()
-	if c := asked.GetCluster(); c != nil {
+	requested.CreatedWith = old.GetCreatedWith()
+	requested.CreatedWallMs = old.GetCreatedWallMs()
+	if c := requested.GetCluster(); c != nil {
 		w.keepClusterFields(c, old.GetCluster())
 	}
-	if c := asked.GetCloud(); c != nil {
+	if c := requested.GetCloud(); c != nil {
 		was := old.GetCloud()
 		c.State = was.GetState()
 		c.Generation = was.GetGeneration()
@@ -139,22 +139,22 @@ func (w cloudTxn) replaceObject(old, asked *fsmpb.Object) Result {
 			c.Plan = planWithSettings(was)
 		}
 	}
-	w.putObject(asked)
-	w.recordObject(asked, "change")
-	w.recordIdentities(old, asked)
-	if asked.GetCloud().GetKeepNamespace() {
-		w.keepNamespace(asked.GetCloud())
+	w.putObject(requested)
+	w.recordObject(requested, "change")
+	w.recordIdentities(old, requested)
+	if requested.GetCloud().GetKeepNamespace() {
+		w.keepNamespace(requested.GetCloud())
 	}
-	return Result{Value: asked}
+	return Result{Value: requested}
 }
 
 // checkReplace refuses to change settings that are fixed. For example, a cloud's namespace and key algorithm cannot change
 // while the cloud exists in Kubernetes.
-func (w cloudTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
-	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
+func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
+	if requested.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
 	}
-	c := asked.GetCloud()
+	c := requested.GetCloud()
 	was := old.GetCloud()
 	if c != nil &&
 		(isLive(was) || was.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED) {
@@ -171,7 +171,7 @@ func (w cloudTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 			return refuseCloudLive(objectText(old), stateText(was))
 		}
 	}
-	if r := asked.GetReference(); r != nil {
+	if r := requested.GetReference(); r != nil {
 		return w.checkNotLive(r.GetProject(), r.GetCloud(), "changed")
 	}
 	return nil
@@ -228,7 +228,7 @@ func (w cloudTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	if kind < kindReference {
 		return nil
 	}
-	switch n := len(gather(objectsUnder(w.txn, kind, names[:len(names)-1]...))); {
+	switch n := len(collectRows(objectsUnder(w.txn, kind, names[:len(names)-1]...))); {
 	case n < MaxCloudParts:
 		return nil
 	case slices.Contains(cloudKinds, kind):
@@ -271,15 +271,15 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	if n := proto.Size(o); n > limit {
 		return refuseObjectTooLong(objectText(o), n, limit)
 	}
-	if c := o.GetCloud(); c != nil && !fitsLevel(c) {
+	if c := o.GetCloud(); c != nil && !fitsEMCOLevel(c) {
 		return refuseCloudIncomplete(objectText(o))
 	}
 	return checkIdentities(o)
 }
 
-// fitsLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary cloud needs a namespace and
+// fitsEMCOLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary cloud needs a namespace and
 // valid users. An admin cloud (level 0) must have neither.
-func fitsLevel(c *fsmpb.LogicalCloud) bool {
+func fitsEMCOLevel(c *fsmpb.LogicalCloud) bool {
 	if c.GetAdmin() {
 		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0
 	}
@@ -304,8 +304,8 @@ func (w cloudTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 		w.dropParts(names[0], names[1])
 	}
 	if kind == kindCluster {
-		w.dropBelow(clusterKinds, names...)
-		w.dropLeaving(names[0], names[1])
+		w.dropChildren(clusterKinds, names...)
+		w.dropPendingRemovals(names[0], names[1])
 	}
 	w.dropObject(o)
 	w.recordObject(o, "delete")
@@ -314,24 +314,24 @@ func (w cloudTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 
 // dropParts deletes the objects and certificate rows that belong to a cloud.
 func (w cloudTxn) dropParts(project, cloud string) {
-	w.dropBelow(cloudKinds, project, cloud)
-	for _, c := range gather(certificatesOf(w.txn, project, cloud)) {
+	w.dropChildren(cloudKinds, project, cloud)
+	for _, c := range collectRows(certificatesOf(w.txn, project, cloud)) {
 		mustDelete(w.txn, tableCertificates, c)
 	}
 }
 
-func (w cloudTxn) dropBelow(kinds []byte, parent ...string) {
+func (w cloudTxn) dropChildren(kinds []byte, parent ...string) {
 	for _, kind := range kinds {
-		for _, o := range gather(objectsUnder(w.txn, kind, parent...)) {
+		for _, o := range collectRows(objectsUnder(w.txn, kind, parent...)) {
 			w.dropObject(o)
 		}
 	}
 }
 
-// dropLeaving cancels the pending removals of clouds from a Kubernetes cluster, because that cluster's registration is being
+// dropPendingRemovals cancels the pending removals of clouds from a Kubernetes cluster, because that cluster's registration is being
 // deleted.
-func (w cloudTxn) dropLeaving(provider, cluster string) {
-	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
+func (w cloudTxn) dropPendingRemovals(provider, cluster string) {
+	for _, row := range collectRows(certificatesInCluster(w.txn, indexOpenCertificates, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)
 		w.updateCloudState(row.GetProject(), row.GetCloud())
 	}
@@ -346,10 +346,10 @@ func (w cloudTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	case *fsmpb.Object_Cluster:
 		provider := k.Cluster.GetProvider()
 		name := k.Cluster.GetMetadata().GetName()
-		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexUses, path(provider, name)...) {
+		for r := range rows[*fsmpb.Object](w.txn, tableObjects, indexClusterReferences, pathKey(provider, name)...) {
 			return refuseObjectInUse(objectText(o), objectText(r))
 		}
-		for c := range certificatesOn(w.txn, indexOn, provider, name) {
+		for c := range certificatesInCluster(w.txn, indexCertificatesByCluster, provider, name) {
 			if lost := k.Cluster.GetHealth().GetCode() != "" && w.isLeaving(c); !c.GetRemoved() && !lost {
 				return refuseClusterHasWork(c.GetProject(), c.GetCloud(), objectText(o))
 			}

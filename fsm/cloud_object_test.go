@@ -57,9 +57,9 @@ func TestARepeatedCreationIsTheFirst(t *testing.T) {
 	require.NoError(t, create(testProvider("cp"), "3").Err())
 	require.NoError(t, create(testCluster("cp", "k"), "4").Err())
 	again := testCluster("cp", "k")
-	again.GetCluster().Sealed = under(1, "sealed again")
+	again.GetCluster().Sealed = ciphertextUnder(1, "sealed again")
 	require.NoError(t, create(again, "4").Err())
-	require.Equal(t, under(1, "kubeconfig k"), r.View().KubernetesCluster("cp", "k").GetSealed())
+	require.Equal(t, ciphertextUnder(1, "kubeconfig k"), r.View().KubernetesCluster("cp", "k").GetSealed())
 	require.NoError(t, r.View().Check())
 }
 
@@ -82,9 +82,9 @@ func TestObjectsAreChanged(t *testing.T) {
 	require.Equal(t, "Created", r.state("p", "c"))
 
 	cluster := testCluster("cp", "k")
-	cluster.GetCluster().Sealed = under(1, "new credential")
+	cluster.GetCluster().Sealed = ciphertextUnder(1, "new credential")
 	r.ok(&fsmpb.PutObject{Object: cluster, Replace: true})
-	require.Equal(t, under(1, "new credential"), r.View().KubernetesCluster("cp", "k").GetSealed())
+	require.Equal(t, ciphertextUnder(1, "new credential"), r.View().KubernetesCluster("cp", "k").GetSealed())
 }
 
 func TestObjectsThatAreRefused(t *testing.T) {
@@ -98,7 +98,7 @@ func TestObjectsThatAreRefused(t *testing.T) {
 	long := testPermission("p", "c", "v", "ns")
 	long.GetPermission().Verbs = []string{strings.Repeat("x", maxPart)}
 	late := testCluster("cp", "late")
-	late.GetCluster().Sealed = under(9, "of no data key")
+	late.GetCluster().Sealed = ciphertextUnder(9, "of no data key")
 	open := testCluster("cp", "bare")
 	open.GetCluster().Sealed = nil
 	for name, x := range map[string]struct {
@@ -189,7 +189,7 @@ func TestListsAreByName(t *testing.T) {
 	require.Equal(t, []string{"b/x", "b/y"}, text(r.View().Clouds("b")))
 	require.Equal(t, []string{"a/z", "b/x", "b/y"}, text(r.View().AllClouds()))
 	require.Empty(t, text(r.View().Clouds("")))
-	require.Len(t, gather(r.View().Projects()), 2)
+	require.Len(t, collectRows(r.View().Projects()), 2)
 }
 
 // TestObjectsAreSealedAgain: a data key is not deleted while it encrypts a kubeconfig or a cloud's key.
@@ -203,7 +203,7 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 	r.ok(&fsmpb.UpdateKeyring{Sealed: []byte("k2"), Revision: s.GetRevision(), CurrentVersion: 2, OldestVersion: 1, Change: rotate})
 	var sealed []*fsmpb.Resealed
 	for o := range r.View().ObjectsEncryptedBelow(2) {
-		again := &fsmpb.Resealed{OldSha256: sumOf(sealedIn(o)), Sealed: under(2, "again")}
+		again := &fsmpb.Resealed{OldSha256: sumOf(ciphertextOf(o)), Sealed: ciphertextUnder(2, "again")}
 		if o.GetCluster() != nil {
 			again.KubernetesCluster = "cp/k"
 		} else {
@@ -212,12 +212,12 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 		sealed = append(sealed, again)
 	}
 	require.Len(t, sealed, 2)
-	seed := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sumOf(under(1, "sealed")), Sealed: under(2, "seed")}
+	seed := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sumOf(ciphertextUnder(1, "sealed")), Sealed: ciphertextUnder(2, "seed")}
 	require.Equal(t, Resealed(1), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{seed}}))
 	give := &fsmpb.UpdateKeyring{Sealed: []byte("k3"), Revision: s.GetRevision() + 1, CurrentVersion: 2, OldestVersion: 2, Change: prune}
 	r.refused(StaleKeyring, give)
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: sealed}))
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: sealed}), "late")
 	r.ok(give)
-	require.Equal(t, under(2, "again"), r.View().Cloud("p", "c").GetKey().GetSealed())
+	require.Equal(t, ciphertextUnder(2, "again"), r.View().Cloud("p", "c").GetKey().GetSealed())
 }

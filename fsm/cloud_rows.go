@@ -20,8 +20,8 @@ const (
 	certificateNotNeeded = fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
 )
 
-func (w cloudTxn) rowsOf(c *fsmpb.LogicalCloud) []*fsmpb.Certificate {
-	return gather(certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()))
+func (w cloudTxn) certificateRowsOf(c *fsmpb.LogicalCloud) []*fsmpb.Certificate {
+	return collectRows(certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()))
 }
 
 func (w cloudTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.ClusterReference {
@@ -31,20 +31,20 @@ func (w cloudTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluster
 // dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters from which the cloud has been removed. Such a
 // row outlives the removal only so that its Remarks field can tell users which Kubernetes objects were left behind.
 func (w cloudTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
-	for _, row := range w.rowsOf(c) {
+	for _, row := range w.certificateRowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
 			mustDelete(w.txn, tableCertificates, row)
 		}
 	}
 }
 
-// location identifies a registered Kubernetes cluster. Certificate rows and cluster references both implement it.
-type location interface {
+// clusterLocation identifies a registered Kubernetes cluster. Certificate rows and cluster references both implement it.
+type clusterLocation interface {
 	GetProvider() string
 	GetCluster() string
 }
 
-func sameLocation(a, b location) bool {
+func sameLocation(a, b clusterLocation) bool {
 	return a.GetProvider() == b.GetProvider() && a.GetCluster() == b.GetCluster()
 }
 
@@ -57,8 +57,8 @@ func (w cloudTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	w.numberUsers(c, []*fsmpb.CloudUser{defaultUser})
 	// Keep the cloud in the Kubernetes clusters that its old certificate rows name. A cluster reference may have been edited
 	// to point elsewhere, but such an edit must not take effect before the cloud is updated.
-	planned := make(map[string]location)
-	for _, row := range w.rowsOf(c) {
+	planned := make(map[string]clusterLocation)
+	for _, row := range w.certificateRowsOf(c) {
 		mustDelete(w.txn, tableCertificates, row)
 		switch {
 		case !IsUp(c):
@@ -85,7 +85,7 @@ func (w cloudTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 // renewed.
 func (w cloudTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
 	w.numberUsers(c, before.GetUsers())
-	for _, row := range w.rowsOf(c) {
+	for _, row := range w.certificateRowsOf(c) {
 		switch {
 		case !slices.Contains(c.GetPlan().GetReferences(), row.GetReference()):
 			if !row.GetRemoving() {
@@ -104,7 +104,7 @@ func (w cloudTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) 
 
 // planRows creates or updates a cloud's certificate rows for one Kubernetes cluster, so that they match the cloud's plan.
 // These are the cloud's main row and one row for each additional user.
-func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
+func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLocation, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() != c.GetGeneration() {
@@ -113,7 +113,7 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location,
 	}
 	cluster := w.object(kindCluster, at.GetProvider(), at.GetCluster()).GetCluster()
 	for _, generation := range generations {
-		row := w.continueRow(c, reference, at, generation)
+		row := w.rowToUpdate(c, reference, at, generation)
 		if !row.GetUserOnly() {
 			row.Wanted = c.GetPlan().GetRevision()
 		}
@@ -133,17 +133,17 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location,
 	}
 }
 
-// continueRow returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if the
+// rowToUpdate returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if the
 // cloud is new in the Kubernetes cluster.
 //
 // If the cluster reference now points to a different cluster, the cloud must be removed from the old one. The old row is
 // therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference.
-func (w cloudTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
+func (w cloudTxn) rowToUpdate(c *fsmpb.LogicalCloud, reference string, at clusterLocation, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
 		Generation: generation, UserOnly: generation != c.GetGeneration(), State: certificateWanted,
 	}
-	old := first[*fsmpb.Certificate](w.txn, tableCertificates, certificateKey(row))
+	old := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, certificateKey(row))
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
 		return proto.CloneOf(old)
 	}
@@ -173,7 +173,7 @@ func forgetCertificate(row *fsmpb.Certificate, next fsmpb.CertificateState) {
 func (w cloudTxn) terminate(c *fsmpb.LogicalCloud) {
 	c.Key = nil
 	c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
-	for _, row := range w.rowsOf(c) {
+	for _, row := range w.certificateRowsOf(c) {
 		w.removeRow(row)
 	}
 	for _, o := range w.userKeys(c) {

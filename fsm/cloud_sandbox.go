@@ -15,7 +15,7 @@ func (v *View) CloudSandbox() *CloudSandbox {
 	s := newStore()
 	txn := s.db.Txn(true)
 	for _, table := range []string{tableMeta, tableObjects, tableCertificates} {
-		for row := range lowerBound[proto.Message](v.txn, table, nil) {
+		for row := range rowsFrom[proto.Message](v.txn, table, nil) {
 			mustInsert(txn, table, proto.Clone(row))
 		}
 	}

@@ -19,14 +19,14 @@ const (
 )
 
 const (
-	// indexUses maps each Kubernetes cluster to the references that logical clouds hold to it.
-	indexUses = "uses"
-	// indexOn has all certificates, by Kubernetes cluster.
-	indexOn = "on"
-	// indexOpen has the certificates with pending work, by Kubernetes cluster.
-	indexOpen = "open"
-	// indexRenew has the issued certificates, by the time of their renewal.
-	indexRenew = "renew"
+	// indexClusterReferences maps each Kubernetes cluster to the references that logical clouds hold to it.
+	indexClusterReferences = "uses"
+	// indexCertificatesByCluster has all certificates, by Kubernetes cluster.
+	indexCertificatesByCluster = "on"
+	// indexOpenCertificates has the certificates with pending work, by Kubernetes cluster.
+	indexOpenCertificates = "open"
+	// indexRenewalTime has the issued certificates, by the time of their renewal.
+	indexRenewalTime = "renew"
 )
 
 // The kind of an object is the first byte of its key.
@@ -52,37 +52,37 @@ var cloudKinds = []byte{kindReference, kindPermission, kindQuota, kindKeyValues}
 var clusterKinds = []byte{kindClusterLabel, kindClusterKeyValues}
 
 func objectTable() *memdb.TableSchema {
-	return table(
+	return newTable(
 		tableObjects,
 		objectKey,
-		partial(indexUses, func(o *fsmpb.Object) bool { return o.GetReference() != nil }, func(o *fsmpb.Object) []byte {
+		partialIndex(indexClusterReferences, func(o *fsmpb.Object) bool { return o.GetReference() != nil }, func(o *fsmpb.Object) []byte {
 			r := o.GetReference()
-			return append(path(r.GetProvider(), r.GetCluster()), objectKey(o)...)
+			return append(pathKey(r.GetProvider(), r.GetCluster()), objectKey(o)...)
 		}),
-		partial(indexSealed, func(o *fsmpb.Object) bool { return len(sealedIn(o)) > 0 }, func(o *fsmpb.Object) []byte {
-			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(sealedIn(o))), objectKey(o)...)
+		partialIndex(indexDataKeyVersion, func(o *fsmpb.Object) bool { return len(ciphertextOf(o)) > 0 }, func(o *fsmpb.Object) []byte {
+			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(ciphertextOf(o))), objectKey(o)...)
 		}),
 	)
 }
 
 func certificateTable() *memdb.TableSchema {
-	on := func(c *fsmpb.Certificate) []byte {
-		return append(path(c.GetProvider(), c.GetCluster()), certificateKey(c)...)
+	byCluster := func(c *fsmpb.Certificate) []byte {
+		return append(pathKey(c.GetProvider(), c.GetCluster()), certificateKey(c)...)
 	}
-	return table(
+	return newTable(
 		tableCertificates,
 		certificateKey,
-		partial(indexOn, nil, on),
-		partial(indexOpen, isOpenCertificate, on),
-		partial(indexRenew, isRenewable, func(c *fsmpb.Certificate) []byte {
-			return append(wallKey(c.GetRenewWallMs()), certificateKey(c)...)
+		partialIndex(indexCertificatesByCluster, nil, byCluster),
+		partialIndex(indexOpenCertificates, isOpenCertificate, byCluster),
+		partialIndex(indexRenewalTime, isRenewable, func(c *fsmpb.Certificate) []byte {
+			return append(wallTimeKey(c.GetRenewWallMs()), certificateKey(c)...)
 		}),
 	)
 }
 
-// path builds an index key from names. Each name ends with a zero byte, which no name contains, so a search by prefix
+// pathKey builds an index key from names. Each name ends with a zero byte, which no name contains, so a search by prefix
 // matches only whole names.
-func path(names ...string) []byte {
+func pathKey(names ...string) []byte {
 	var key []byte
 	for _, name := range names {
 		key = append(append(key, name...), 0)
@@ -90,10 +90,10 @@ func path(names ...string) []byte {
 	return key
 }
 
-func kindPath(kind byte, names ...string) []byte { return append([]byte{kind}, path(names...)...) }
+func kindPath(kind byte, names ...string) []byte { return append([]byte{kind}, pathKey(names...)...) }
 
-// wallKey encodes a wall-clock time so that the bytes sort in order of time. A negative time counts as 0.
-func wallKey(ms int64) []byte { return orderKey(uint64(max(ms, 0))) }
+// wallTimeKey encodes a wall-clock time so that the bytes sort in order of time. A negative time counts as 0.
+func wallTimeKey(ms int64) []byte { return orderKey(uint64(max(ms, 0))) }
 
 // objectNames returns the kind of an object and the names that identify it. The kind is 0 for an empty object.
 func objectNames(o *fsmpb.Object) (byte, []string) {
@@ -135,13 +135,13 @@ func objectKey(o *fsmpb.Object) []byte {
 
 func certificateKey(c *fsmpb.Certificate) []byte {
 	if c.GetUserOnly() {
-		return path(c.GetProject(), c.GetCloud(), c.GetReference(), generationName(c.GetGeneration()))
+		return pathKey(c.GetProject(), c.GetCloud(), c.GetReference(), generationName(c.GetGeneration()))
 	}
-	return path(c.GetProject(), c.GetCloud(), c.GetReference())
+	return pathKey(c.GetProject(), c.GetCloud(), c.GetReference())
 }
 
-// sealedIn returns the ciphertext in an object, or nil if it has none.
-func sealedIn(o *fsmpb.Object) []byte {
+// ciphertextOf returns the ciphertext in an object, or nil if it has none.
+func ciphertextOf(o *fsmpb.Object) []byte {
 	if c := o.GetCloud(); c != nil {
 		return c.GetKey().GetSealed()
 	}
@@ -176,7 +176,7 @@ func isRenewable(c *fsmpb.Certificate) bool {
 }
 
 func (w cloudTxn) object(kind byte, names ...string) *fsmpb.Object {
-	return first[*fsmpb.Object](w.txn, tableObjects, kindPath(kind, names...))
+	return rowByID[*fsmpb.Object](w.txn, tableObjects, kindPath(kind, names...))
 }
 
 func (w cloudTxn) cloud(project, name string) *fsmpb.Object {
@@ -185,13 +185,13 @@ func (w cloudTxn) cloud(project, name string) *fsmpb.Object {
 
 // putObject stores an object, and updates the count of ciphertexts per data key version.
 func (w cloudTxn) putObject(o *fsmpb.Object) {
-	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(o))
-	w.seal().countCiphertext(sealedIn(old), sealedIn(o))
+	old := rowByID[*fsmpb.Object](w.txn, tableObjects, objectKey(o))
+	w.seal().countCiphertext(ciphertextOf(old), ciphertextOf(o))
 	mustInsert(w.txn, tableObjects, o)
 }
 
 func (w cloudTxn) dropObject(o *fsmpb.Object) {
-	w.seal().countCiphertext(sealedIn(o), nil)
+	w.seal().countCiphertext(ciphertextOf(o), nil)
 	mustDelete(w.txn, tableObjects, o)
 }
 
@@ -201,11 +201,11 @@ func objectsUnder(txn *memdb.Txn, kind byte, names ...string) iter.Seq[*fsmpb.Ob
 }
 
 func certificatesOf(txn *memdb.Txn, project, cloud string) iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](txn, tableCertificates, indexID, path(project, cloud)...)
+	return rows[*fsmpb.Certificate](txn, tableCertificates, indexID, pathKey(project, cloud)...)
 }
 
-func certificatesOn(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](txn, tableCertificates, index, path(provider, cluster)...)
+func certificatesInCluster(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*fsmpb.Certificate] {
+	return rows[*fsmpb.Certificate](txn, tableCertificates, index, pathKey(provider, cluster)...)
 }
 
 var kindTexts = map[byte]string{
@@ -277,12 +277,12 @@ func permissionText(p *fsmpb.UserPermission) string {
 	return fmt.Sprintf("%s of %s in %s", strings.Join(p.GetVerbs(), ","), strings.Join(p.GetResources(), ","), where)
 }
 
-type subjects interface {
+type rbacSubjects interface {
 	GetUsers() []string
 	GetGroups() []string
 }
 
-func subjectsText(s subjects) string {
+func subjectsText(s rbacSubjects) string {
 	return listText("users", s.GetUsers()) + listText("groups", s.GetGroups())
 }
 

@@ -24,7 +24,7 @@ func TestACloudsLife(t *testing.T) {
 	require.Equal(t, "Instantiating", r.state("p", "c"), "s is not ready")
 	r.issue("p", "c", "s")
 	require.Equal(t, "Instantiated", r.state("p", "c"))
-	require.Empty(t, gather(r.View().AllOpenCertificates()))
+	require.Empty(t, collectRows(r.View().AllOpenCertificates()))
 
 	r.act(terminate, "p", "c")
 	r.refused(WrongState, &fsmpb.DeleteObject{Object: testReference("p", "c", "r")})
@@ -33,13 +33,13 @@ func TestACloudsLife(t *testing.T) {
 	for row := range r.View().Certificates("p", "c") {
 		require.Empty(t, row.GetPem())
 	}
-	require.Len(t, gather(r.View().OpenCertificates("cp", "k")), 2)
+	require.Len(t, collectRows(r.View().OpenCertificates("cp", "k")), 2)
 	r.refused(WrongState, &fsmpb.DeleteObject{Object: testCloud("p", "c")})
 	r.see(fsmpb.CertificateObservation_KIND_REMOVED, "p", "c", "r")
 	require.Equal(t, "Terminating", r.state("p", "c"))
 	r.see(fsmpb.CertificateObservation_KIND_STUCK, "p", "c", "s")
 	require.Equal(t, "TerminateFailed", r.state("p", "c"))
-	require.Len(t, gather(r.View().OpenCertificates("cp", "k")), 1, "it goes on being cleaned")
+	require.Len(t, collectRows(r.View().OpenCertificates("cp", "k")), 1, "it goes on being cleaned")
 	r.refused(InUse, &fsmpb.DeleteObject{Object: testCluster("cp", "k")})
 	r.act(terminate, "p", "c")
 	require.Equal(t, "Terminating", r.state("p", "c"))
@@ -208,7 +208,7 @@ func TestAKeyComesWithItsAction(t *testing.T) {
 		"another generation":  {func(k *fsmpb.InstallCloudKey) { k.Generation++ }, false},
 		"another cloud":       {func(k *fsmpb.InstallCloudKey) { k.Cloud = "d" }, false},
 		"another project":     {func(k *fsmpb.InstallCloudKey) { k.Project = "q" }, false},
-		"a former data key":   {func(k *fsmpb.InstallCloudKey) { k.Key.Sealed = under(2, "key") }, false},
+		"a former data key":   {func(k *fsmpb.InstallCloudKey) { k.Key.Sealed = ciphertextUnder(2, "key") }, false},
 		"no ciphertext":       {func(k *fsmpb.InstallCloudKey) { k.Key.Sealed = nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

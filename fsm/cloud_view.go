@@ -7,11 +7,11 @@ import (
 )
 
 func (v *View) object(kind byte, names ...string) *fsmpb.Object {
-	return first[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
+	return rowByID[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
 }
 
-// listed iterates over the objects of a kind in the order of their names. It converts each object with the function get.
-func listed[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...string) iter.Seq[T] {
+// objectsOfKind iterates over the objects of a kind in the order of their names. It converts each object with the function get.
+func objectsOfKind[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for o := range objectsUnder(v.txn, kind, names...) {
 			if !yield(get(o)) {
@@ -26,7 +26,7 @@ func (v *View) Project(name string) *fsmpb.Project { return v.object(kindProject
 
 // Projects iterates over all projects by name.
 func (v *View) Projects() iter.Seq[*fsmpb.Project] {
-	return listed(v, (*fsmpb.Object).GetProject, kindProject)
+	return objectsOfKind(v, (*fsmpb.Object).GetProject, kindProject)
 }
 
 // ClusterProvider returns the provider with the name, or nil if there is none.
@@ -36,7 +36,7 @@ func (v *View) ClusterProvider(name string) *fsmpb.ClusterProvider {
 
 // ClusterProviders iterates over all cluster providers by name.
 func (v *View) ClusterProviders() iter.Seq[*fsmpb.ClusterProvider] {
-	return listed(v, (*fsmpb.Object).GetProvider, kindProvider)
+	return objectsOfKind(v, (*fsmpb.Object).GetProvider, kindProvider)
 }
 
 // KubernetesCluster returns the cluster of a provider, or nil if there is none.
@@ -51,12 +51,12 @@ func (v *View) RegisteredAt(provider, name string) int64 {
 
 // KubernetesClusters iterates over the clusters of a provider by name.
 func (v *View) KubernetesClusters(provider string) iter.Seq[*fsmpb.KubernetesCluster] {
-	return listed(v, (*fsmpb.Object).GetCluster, kindCluster, provider)
+	return objectsOfKind(v, (*fsmpb.Object).GetCluster, kindCluster, provider)
 }
 
 // AllKubernetesClusters iterates over the clusters of all providers.
 func (v *View) AllKubernetesClusters() iter.Seq[*fsmpb.KubernetesCluster] {
-	return listed(v, (*fsmpb.Object).GetCluster, kindCluster)
+	return objectsOfKind(v, (*fsmpb.Object).GetCluster, kindCluster)
 }
 
 // ClusterLabel returns a label of a Kubernetes cluster, or nil.
@@ -66,7 +66,7 @@ func (v *View) ClusterLabel(provider, cluster, name string) *fsmpb.ClusterLabel 
 
 // ClusterLabels iterates over the labels of a Kubernetes cluster by name.
 func (v *View) ClusterLabels(provider, cluster string) iter.Seq[*fsmpb.ClusterLabel] {
-	return listed(v, (*fsmpb.Object).GetClusterLabel, kindClusterLabel, provider, cluster)
+	return objectsOfKind(v, (*fsmpb.Object).GetClusterLabel, kindClusterLabel, provider, cluster)
 }
 
 // ClusterKeyValues returns key-values of a Kubernetes cluster, or nil.
@@ -76,7 +76,7 @@ func (v *View) ClusterKeyValues(provider, cluster, name string) *fsmpb.ClusterKe
 
 // AllClusterKeyValues iterates over the key-values of a Kubernetes cluster by name.
 func (v *View) AllClusterKeyValues(provider, cluster string) iter.Seq[*fsmpb.ClusterKeyValues] {
-	return listed(v, (*fsmpb.Object).GetClusterKeyValues, kindClusterKeyValues, provider, cluster)
+	return objectsOfKind(v, (*fsmpb.Object).GetClusterKeyValues, kindClusterKeyValues, provider, cluster)
 }
 
 // Controller returns the registration of an EMCO controller service, or nil if there is none. The configuration files of the
@@ -87,7 +87,7 @@ func (v *View) Controller(collection, name string) *fsmpb.Controller {
 
 // Controllers iterates over the registered EMCO services (see [View.Controller]) in one API collection, ordered by name.
 func (v *View) Controllers(collection string) iter.Seq[*fsmpb.Controller] {
-	return listed(v, (*fsmpb.Object).GetController, kindController, collection)
+	return objectsOfKind(v, (*fsmpb.Object).GetController, kindController, collection)
 }
 
 // CloudCreatedAt returns when a logical cloud was created, in milliseconds since 1970.
@@ -102,12 +102,12 @@ func (v *View) Cloud(project, name string) *fsmpb.LogicalCloud {
 
 // Clouds iterates over the logical clouds of a project by name.
 func (v *View) Clouds(project string) iter.Seq[*fsmpb.LogicalCloud] {
-	return listed(v, (*fsmpb.Object).GetCloud, kindCloud, project)
+	return objectsOfKind(v, (*fsmpb.Object).GetCloud, kindCloud, project)
 }
 
 // AllClouds iterates over the logical clouds of all projects.
 func (v *View) AllClouds() iter.Seq[*fsmpb.LogicalCloud] {
-	return listed(v, (*fsmpb.Object).GetCloud, kindCloud)
+	return objectsOfKind(v, (*fsmpb.Object).GetCloud, kindCloud)
 }
 
 // ClusterReference returns the named link from a logical cloud to a Kubernetes cluster, or nil if there is none.
@@ -117,7 +117,7 @@ func (v *View) ClusterReference(project, cloud, name string) *fsmpb.ClusterRefer
 
 // ClusterReferences iterates over a logical cloud's links to Kubernetes clusters, by name.
 func (v *View) ClusterReferences(project, cloud string) iter.Seq[*fsmpb.ClusterReference] {
-	return listed(v, (*fsmpb.Object).GetReference, kindReference, project, cloud)
+	return objectsOfKind(v, (*fsmpb.Object).GetReference, kindReference, project, cloud)
 }
 
 // UserPermission returns a permission of a cloud, or nil if there is none.
@@ -127,7 +127,7 @@ func (v *View) UserPermission(project, cloud, name string) *fsmpb.UserPermission
 
 // UserPermissions iterates over the permissions of a cloud by name.
 func (v *View) UserPermissions(project, cloud string) iter.Seq[*fsmpb.UserPermission] {
-	return listed(v, (*fsmpb.Object).GetPermission, kindPermission, project, cloud)
+	return objectsOfKind(v, (*fsmpb.Object).GetPermission, kindPermission, project, cloud)
 }
 
 // ClusterQuota returns a quota of a cloud, or nil if there is none.
@@ -137,7 +137,7 @@ func (v *View) ClusterQuota(project, cloud, name string) *fsmpb.ClusterQuota {
 
 // ClusterQuotas iterates over the quotas of a cloud by name.
 func (v *View) ClusterQuotas(project, cloud string) iter.Seq[*fsmpb.ClusterQuota] {
-	return listed(v, (*fsmpb.Object).GetQuota, kindQuota, project, cloud)
+	return objectsOfKind(v, (*fsmpb.Object).GetQuota, kindQuota, project, cloud)
 }
 
 // KeyValues returns the key-values of a cloud that have the name, or nil if there are none.
@@ -147,13 +147,13 @@ func (v *View) KeyValues(project, cloud, name string) *fsmpb.KeyValues {
 
 // AllKeyValues iterates over the key-values of a cloud by name.
 func (v *View) AllKeyValues(project, cloud string) iter.Seq[*fsmpb.KeyValues] {
-	return listed(v, (*fsmpb.Object).GetKeyValues, kindKeyValues, project, cloud)
+	return objectsOfKind(v, (*fsmpb.Object).GetKeyValues, kindKeyValues, project, cloud)
 }
 
 // Certificate returns a cloud's main certificate row for one cluster reference, or nil if there is none. The main row shows
 // how far the cloud has been applied to that Kubernetes cluster.
 func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate {
-	return first[*fsmpb.Certificate](v.txn, tableCertificates, path(project, cloud, reference))
+	return rowByID[*fsmpb.Certificate](v.txn, tableCertificates, pathKey(project, cloud, reference))
 }
 
 // Certificates iterates over a cloud's main certificate rows, one for each cluster reference. [View.CertificateFor] returns
@@ -171,24 +171,24 @@ func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] 
 // CertificatesOn iterates over all certificate rows for a Kubernetes cluster, ordered by project, cloud and reference. It
 // includes the rows of additional users, and the remaining rows of clouds that were removed from that cluster.
 func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
-	return certificatesOn(v.txn, indexOn, provider, cluster)
+	return certificatesInCluster(v.txn, indexCertificatesByCluster, provider, cluster)
 }
 
 // OpenCertificates iterates over a Kubernetes cluster's certificate rows for which the leader has pending work. An upcoming
 // renewal does not count as pending work.
 func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
-	return certificatesOn(v.txn, indexOpen, provider, cluster)
+	return certificatesInCluster(v.txn, indexOpenCertificates, provider, cluster)
 }
 
 // AllOpenCertificates iterates over all certificate rows for which the leader has pending work, ordered by Kubernetes
 // cluster.
 func (v *View) AllOpenCertificates() iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpen)
+	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpenCertificates)
 }
 
 // Renewals iterates over the issued certificates in the order in which they must be renewed.
 func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
-	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexRenew)
+	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexRenewalTime)
 }
 
 // WatchClouds watches the objects and certificates of all logical clouds.
@@ -198,8 +198,8 @@ func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertifi
 // with an old data key. A data key is old if its version is lower than the argument term.
 func (v *View) ObjectsEncryptedBelow(term uint32) iter.Seq[*fsmpb.Object] {
 	return func(yield func(*fsmpb.Object) bool) {
-		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexSealed) {
-			if DataKeyVersion(sealedIn(o)) >= term || !yield(o) {
+		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexDataKeyVersion) {
+			if DataKeyVersion(ciphertextOf(o)) >= term || !yield(o) {
 				return
 			}
 		}

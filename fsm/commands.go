@@ -22,150 +22,150 @@ const (
 // is refused. docs/contribute/development.md explains how to add a command.
 var commands = commandTable(
 	// The cluster
-	row(clusterTxn.beginSession, baseLevel, duringRestore, nil),
-	row(clusterTxn.tick, baseLevel, duringRestore, nil),
-	row(clusterTxn.setMember, baseLevel, duringRestore, nil),
-	row(clusterTxn.removeMember, baseLevel, duringRestore, nil),
-	row(clusterTxn.raiseFeatureLevel, baseLevel, duringRestore, nil),
-	row(clusterTxn.checkpoint, RestoreLevel, duringRestore, nil),
-	row(clusterTxn.recordAct, RestoreLevel, duringRestore, nil),
-	row(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject {
-		return subject{auditaction.NetworkSet, ""}
+	newCommandRow(clusterTxn.beginSession, baseLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.tick, baseLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.setMember, baseLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.removeMember, baseLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.raiseFeatureLevel, baseLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.checkpoint, RestoreLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.recordExternalAction, RestoreLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) auditSubject {
+		return auditSubject{auditaction.NetworkSet, ""}
 	}),
-	row(clusterTxn.observeGenesis, GenesisLevel, duringRestore, nil),
+	newCommandRow(clusterTxn.observeGenesis, GenesisLevel, duringRestore, nil),
 
 	// Encryption and access
-	row(sealTxn.installKeyring, baseLevel, duringRestore, nil),
-	row(sealTxn.updateKeyring, baseLevel, duringRestore, nil),
-	row(sealTxn.reseal, baseLevel, duringRestore, nil),
-	row(sealTxn.installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject {
-		return subject{auditaction.SeedInstall, SecretSeed}
+	newCommandRow(sealTxn.installKeyring, baseLevel, duringRestore, nil),
+	newCommandRow(sealTxn.updateKeyring, baseLevel, duringRestore, nil),
+	newCommandRow(sealTxn.storeReencrypted, baseLevel, duringRestore, nil),
+	newCommandRow(sealTxn.installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) auditSubject {
+		return auditSubject{auditaction.SeedInstall, SecretSeed}
 	}),
-	row(tokenTxn.createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
-		return subject{auditaction.TokenCreate, tokenID(c.GetToken())}
+	newCommandRow(tokenTxn.createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) auditSubject {
+		return auditSubject{auditaction.TokenCreate, tokenID(c.GetToken())}
 	}),
-	row(tokenTxn.revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject {
-		return subject{auditaction.TokenRevoke, c.GetId()}
+	newCommandRow(tokenTxn.revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) auditSubject {
+		return auditSubject{auditaction.TokenRevoke, c.GetId()}
 	}),
-	row(tokenTxn.extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
-		return subject{auditaction.TokenExtend, truncateList(c.GetIds())}
+	newCommandRow(tokenTxn.extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) auditSubject {
+		return auditSubject{auditaction.TokenExtend, truncateList(c.GetIds())}
 	}),
-	row(tokenTxn.setSuspension, RevocationLevel, duringRestore, suspensionSubject),
+	newCommandRow(tokenTxn.setSuspension, RevocationLevel, duringRestore, suspensionSubject),
 
 	// Restores
-	row(restoreTxn.stageRestore, RestoreLevel, duringRestore, nil),
-	row(restoreTxn.abandonRestore, RestoreLevel, duringRestore, nil),
-	row(restoreTxn.finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) subject {
-		return subject{auditaction.RestoreFinish, c.GetClusterId()}
+	newCommandRow(restoreTxn.stageRestore, RestoreLevel, duringRestore, nil),
+	newCommandRow(restoreTxn.abandonRestore, RestoreLevel, duringRestore, nil),
+	newCommandRow(restoreTxn.finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) auditSubject {
+		return auditSubject{auditaction.RestoreFinish, c.GetClusterId()}
 	}),
-	row(restoreTxn.settleAccount, RestoreLevel, duringRestore, nil),
-	row(restoreTxn.allowReplacements, GateLevel, duringRestore, nil),
-	row(restoreTxn.confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
-		return subject{auditaction.RestoreConfirm, ""}
+	newCommandRow(restoreTxn.settleAccount, RestoreLevel, duringRestore, nil),
+	newCommandRow(restoreTxn.allowReplacements, GateLevel, duringRestore, nil),
+	newCommandRow(restoreTxn.confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) auditSubject {
+		return auditSubject{auditaction.RestoreConfirm, ""}
 	}),
-	row(restoreTxn.confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject {
-		return subject{auditaction.TokenConfirm, c.GetId()}
+	newCommandRow(restoreTxn.confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) auditSubject {
+		return auditSubject{auditaction.TokenConfirm, c.GetId()}
 	}),
 
 	// Allocations
-	row(keyTxn.allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
-	row(signingTxn.allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
-	row(keyTxn.release, baseLevel, duringRestore, func(c *fsmpb.Release) subject {
-		return subject{auditaction.AllocationRelease, c.GetNamespace() + "/" + c.GetPod()}
+	newCommandRow(keyTxn.allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
+	newCommandRow(signingTxn.allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
+	newCommandRow(keyTxn.release, baseLevel, duringRestore, func(c *fsmpb.Release) auditSubject {
+		return auditSubject{auditaction.AllocationRelease, c.GetNamespace() + "/" + c.GetPod()}
 	}),
-	row(keyTxn.observePods, baseLevel, duringRestore, nil),
-	row(keyTxn.renewLease, baseLevel, afterRestore, nil),
+	newCommandRow(keyTxn.observePods, baseLevel, duringRestore, nil),
+	newCommandRow(keyTxn.renewLease, baseLevel, afterRestore, nil),
 
 	// Keys
-	row(depositTxn.generateKeys, baseLevel, afterRestore, nil),
-	row(keyTxn.setSpareKeys, baseLevel, duringRestore, nil),
-	row(keyTxn.adoptKeys, baseLevel, duringRestore, nil),
-	row(keyTxn.adoptMoreKeys, ExportLevel, duringRestore, nil),
-	row(keyTxn.importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject {
-		return subject{auditaction.KeyImport, ""}
+	newCommandRow(depositTxn.generateKeys, baseLevel, afterRestore, nil),
+	newCommandRow(keyTxn.setSpareKeys, baseLevel, duringRestore, nil),
+	newCommandRow(keyTxn.adoptKeys, baseLevel, duringRestore, nil),
+	newCommandRow(keyTxn.adoptMoreKeys, ExportLevel, duringRestore, nil),
+	newCommandRow(keyTxn.importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) auditSubject {
+		return auditSubject{auditaction.KeyImport, ""}
 	}),
-	row(keyTxn.observeImports, ExportLevel, duringRestore, nil),
-	row(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit](auditaction.KeyWaiveDeposit)),
-	row(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
-	row(keyTxn.observeValidators, baseLevel, duringRestore, nil),
-	row(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
-	row(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
+	newCommandRow(keyTxn.observeImports, ExportLevel, duringRestore, nil),
+	newCommandRow(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit](auditaction.KeyWaiveDeposit)),
+	newCommandRow(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
+	newCommandRow(keyTxn.observeValidators, baseLevel, duringRestore, nil),
+	newCommandRow(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
+	newCommandRow(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
 
 	// Pools
-	row(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject {
-		return subject{auditaction.PoolPut, c.GetName()}
+	newCommandRow(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) auditSubject {
+		return auditSubject{auditaction.PoolPut, c.GetName()}
 	}),
-	row(poolTxn.deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject {
-		return subject{auditaction.PoolDelete, c.GetName()}
+	newCommandRow(poolTxn.deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) auditSubject {
+		return auditSubject{auditaction.PoolDelete, c.GetName()}
 	}),
-	row(poolTxn.moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys](auditaction.KeyMove)),
-	row(poolTxn.offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject {
-		return subject{auditaction.KeysOffer, c.GetPool()}
+	newCommandRow(poolTxn.moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys](auditaction.KeyMove)),
+	newCommandRow(poolTxn.offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) auditSubject {
+		return auditSubject{auditaction.KeysOffer, c.GetPool()}
 	}),
-	row(poolTxn.registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject {
-		return subject{auditaction.KeyRegister, ""}
+	newCommandRow(poolTxn.registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) auditSubject {
+		return auditSubject{auditaction.KeyRegister, ""}
 	}),
-	row(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
-	row(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
-	row(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
-		return subject{auditaction.PoolPod, c.GetPod().GetPod().FullName()}
+	newCommandRow(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
+	newCommandRow(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
+	newCommandRow(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) auditSubject {
+		return auditSubject{auditaction.PoolPod, c.GetPod().GetPod().FullName()}
 	}),
 
 	// The remote signer
-	row(signingTxn.decideSignatures, SignerLevel, afterRestore, nil),
-	row(signingTxn.importHistory, SignerLevel, duringRestore, nil),
-	row(signingTxn.confirmChain, GenesisLevel, afterRestore, func(*fsmpb.ConfirmChain) subject {
-		return subject{auditaction.KeyConfirmChain, ""}
+	newCommandRow(signingTxn.decideSignatures, SignerLevel, afterRestore, nil),
+	newCommandRow(signingTxn.importHistory, SignerLevel, duringRestore, nil),
+	newCommandRow(signingTxn.confirmChain, GenesisLevel, afterRestore, func(*fsmpb.ConfirmChain) auditSubject {
+		return auditSubject{auditaction.KeyConfirmChain, ""}
 	}),
-	row(signingTxn.observeJustified, SplitLevel, duringRestore, nil),
-	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject {
-		return subject{auditaction.SigningPause, ""}
+	newCommandRow(signingTxn.observeJustified, SplitLevel, duringRestore, nil),
+	newCommandRow(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) auditSubject {
+		return auditSubject{auditaction.SigningPause, ""}
 	}),
-	row(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject {
-		return subject{auditaction.SigningResume, ""}
+	newCommandRow(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) auditSubject {
+		return auditSubject{auditaction.SigningResume, ""}
 	}),
-	row(keyTxn.observeActivity, PoolLevel, afterRestore, nil),
+	newCommandRow(keyTxn.observeActivity, PoolLevel, afterRestore, nil),
 
 	// Deposits and stakes
-	row(depositTxn.openAccount, baseLevel, duringRestore, nil),
-	row(depositTxn.stopAccount, baseLevel, duringRestore, nil),
-	row(depositTxn.resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
-		return subject{auditaction.DepositsResume, hexName(c.GetAccount())}
+	newCommandRow(depositTxn.openAccount, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.stopAccount, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) auditSubject {
+		return auditSubject{auditaction.DepositsResume, hexName(c.GetAccount())}
 	}),
-	row(depositTxn.advanceNonce, baseLevel, duringRestore, nil),
-	row(depositTxn.seeFinal, baseLevel, duringRestore, nil),
-	row(depositTxn.setDepositStatus, baseLevel, duringRestore, nil),
-	row(depositTxn.signDeposits, baseLevel, afterRestore, nil),
-	row(depositTxn.replaceDeposit, baseLevel, duringRestore, nil),
-	row(depositTxn.observeDeposits, baseLevel, duringRestore, nil),
-	row(keyTxn.allowExits, SafeguardLevel, afterRestore, exitsSubject),
-	row(keyTxn.dropRejectedExit, RevocationLevel, duringRestore, nil),
-	row(depositTxn.planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
-		return subject{auditaction.StakePlan, hexName(c.GetOperation().GetPubkey())}
+	newCommandRow(depositTxn.advanceNonce, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.observeFinalizedBlock, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.setDepositStatus, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.signDeposits, baseLevel, afterRestore, nil),
+	newCommandRow(depositTxn.replaceDeposit, baseLevel, duringRestore, nil),
+	newCommandRow(depositTxn.observeDeposits, baseLevel, duringRestore, nil),
+	newCommandRow(keyTxn.allowExits, SafeguardLevel, afterRestore, exitsSubject),
+	newCommandRow(keyTxn.dropRejectedExit, RevocationLevel, duringRestore, nil),
+	newCommandRow(depositTxn.planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) auditSubject {
+		return auditSubject{auditaction.StakePlan, hexName(c.GetOperation().GetPubkey())}
 	}),
-	row(depositTxn.signStakeChange, ExportLevel, duringRestore, nil),
-	row(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
+	newCommandRow(depositTxn.signStakeChange, ExportLevel, duringRestore, nil),
+	newCommandRow(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
 
 	// Logical clouds
-	row(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
+	newCommandRow(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) auditSubject {
 		if c.GetReplace() {
 			return objectSubject(c.GetObject(), "change")
 		}
 		return objectSubject(c.GetObject(), "create")
 	}),
-	row(revokingFormerUsers(cloudTxn.deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) subject {
+	newCommandRow(revokingFormerUsers(cloudTxn.deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) auditSubject {
 		return objectSubject(c.GetObject(), "delete")
 	}),
-	row(cloudTxn.actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) subject {
-		return subject{cloudAction(c), c.GetProject() + "/" + c.GetCloud()}
+	newCommandRow(cloudTxn.actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) auditSubject {
+		return auditSubject{cloudAction(c), c.GetProject() + "/" + c.GetCloud()}
 	}),
-	row(cloudTxn.installCloudKey, baseLevel, afterRestore, nil),
-	row(cloudTxn.requestCertificates, baseLevel, afterRestore, nil),
-	row(cloudTxn.observeCertificates, baseLevel, duringRestore, nil),
-	row(cloudTxn.identifyCluster, baseLevel, duringRestore, nil),
-	row(cloudTxn.observeCluster, ExportLevel, duringRestore, nil),
-	row(cloudTxn.discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
-		return subject{auditaction.KubeconfigDisclose, c.GetProject() + "/" + c.GetCloud()}
+	newCommandRow(cloudTxn.installCloudKey, baseLevel, afterRestore, nil),
+	newCommandRow(cloudTxn.requestCertificates, baseLevel, afterRestore, nil),
+	newCommandRow(cloudTxn.observeCertificates, baseLevel, duringRestore, nil),
+	newCommandRow(cloudTxn.identifyCluster, baseLevel, duringRestore, nil),
+	newCommandRow(cloudTxn.observeCluster, ExportLevel, duringRestore, nil),
+	newCommandRow(cloudTxn.discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) auditSubject {
+		return auditSubject{auditaction.KubeconfigDisclose, c.GetProject() + "/" + c.GetCloud()}
 	}),
 )
 
@@ -177,23 +177,23 @@ type commandRow struct {
 	duringRestore bool
 	// subject returns the action and object for the audit record of a refused command. If subject is nil, the action is the
 	// command's name in fsm.proto, and there is no object.
-	subject func(proto.Message) subject
+	subject func(proto.Message) auditSubject
 }
 
-// subject is the action and the object of an audit record. Existing values must never change, because they enter a hash that
+// auditSubject is the action and the object of an audit record. Existing values must never change, because they enter a hash that
 // must be the same on all members, whichever version they run.
-type subject struct {
+type auditSubject struct {
 	action auditaction.Action
 	object string
 }
 
-func row[W subjectTxn, T proto.Message](handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
+func newCommandRow[W subjectTxn, T proto.Message](handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) auditSubject) commandRow {
 	r := commandRow{
 		body: reflect.TypeFor[T](), level: level, duringRestore: duringRestore,
 		handle: func(w *entryTxn, body proto.Message) Result { return handle(W{w}, body.(T)) },
 	}
 	if subjectOf != nil {
-		r.subject = func(body proto.Message) subject { return subjectOf(body.(T)) }
+		r.subject = func(body proto.Message) auditSubject { return subjectOf(body.(T)) }
 	}
 	return r
 }
@@ -217,27 +217,27 @@ func commandOf(c *fsmpb.Command) (body proto.Message, name string, row commandRo
 	return body, string(field.Name()), commands[reflect.TypeOf(body)]
 }
 
-func subjectOf(c *fsmpb.Command) subject {
+func subjectOf(c *fsmpb.Command) auditSubject {
 	body, name, row := commandOf(c)
 	if row.subject == nil {
-		return subject{action: auditaction.Named(name)}
+		return auditSubject{action: auditaction.Named(name)}
 	}
 	return row.subject(body)
 }
 
-func requestSubject[T interface{ GetPod() *fsmpb.Pod }](c T) subject {
-	return subject{auditaction.AllocationRequest, c.GetPod().FullName()}
+func requestSubject[T interface{ GetPod() *fsmpb.Pod }](c T) auditSubject {
+	return auditSubject{auditaction.AllocationRequest, c.GetPod().FullName()}
 }
 
-func keySubject[T interface{ GetPubkey() []byte }](action auditaction.Action) func(T) subject {
-	return func(c T) subject { return subject{action, hexName(c.GetPubkey())} }
+func keySubject[T interface{ GetPubkey() []byte }](action auditaction.Action) func(T) auditSubject {
+	return func(c T) auditSubject { return auditSubject{action, hexName(c.GetPubkey())} }
 }
 
-func keysSubject[T interface{ GetPubkeys() [][]byte }](action auditaction.Action) func(T) subject {
-	return func(c T) subject { return subject{action, hexNames(c.GetPubkeys())} }
+func keysSubject[T interface{ GetPubkeys() [][]byte }](action auditaction.Action) func(T) auditSubject {
+	return func(c T) auditSubject { return auditSubject{action, hexNames(c.GetPubkeys())} }
 }
 
-func objectSubject(o *fsmpb.Object, verb string) subject {
+func objectSubject(o *fsmpb.Object, verb string) auditSubject {
 	kind, _ := objectNames(o)
-	return subject{objectAction(kind, verb), objectPath(o)}
+	return auditSubject{objectAction(kind, verb), objectPath(o)}
 }

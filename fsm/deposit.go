@@ -108,10 +108,10 @@ func isPlanned(d *fsmpb.Deposit) bool {
 // nonce of the funding account was used.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
-// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must
+// maySign reports whether a deposit may be signed. The deposit must be planned, and its key must
 // not be blocked by a restore. A deposit whose earlier transactions can no longer be included is
 // signed again only if a request or a shared pool still needs its key.
-func (w depositTxn) isWanted(d *fsmpb.Deposit) bool {
+func (w depositTxn) maySign(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	if !isPlanned(d) || k.GetRestored() {
 		return false
@@ -119,7 +119,7 @@ func (w depositTxn) isWanted(d *fsmpb.Deposit) bool {
 	requestNeedsKey := k.GetReservedBy() != ""
 	poolNeedsKey := isUnreservedDepositing(k) &&
 		PoolID(k) != 0 &&
-		lackingShared(poolByID(w.txn, PoolID(k))) >= 0
+		sharedKeyShortfall(poolByID(w.txn, PoolID(k))) >= 0
 	return isUnpaid(d) || requestNeedsKey || poolNeedsKey
 }
 
@@ -127,7 +127,7 @@ func (w depositTxn) isWanted(d *fsmpb.Deposit) bool {
 // reserved by a request. It returns nil if there is none.
 func (w depositTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	// A shared pool can have any number of deposits that no request reserves.
-	if countWith(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
+	if countWithPrefix(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
 		return nil
 	}
 	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
@@ -142,8 +142,8 @@ const (
 	// maxNonce is so far below the highest possible nonce (EIP-2681: 2^64-2) that computations with
 	// nonces cannot overflow.
 	maxNonce = 1<<63 - 1
-	// maxRaw is the longest transaction, in bytes, that execution clients forward.
-	maxRaw = 128 << 10
+	// maxTransactionBytes is the longest transaction, in bytes, that execution clients forward.
+	maxTransactionBytes = 128 << 10
 )
 
 // openAccount records a funding account with its next nonce. Repeating it changes nothing. All
@@ -172,7 +172,7 @@ func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 }
 
 func (w depositTxn) account(chainID uint64, address []byte) *fsmpb.Account {
-	return first[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
+	return rowByID[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
 }
 
 // signDeposits records signed deposit transactions, either all of them or none. Every deposit must
@@ -188,7 +188,7 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 			return Result{Refusal: refuseNonceOutdated(s.GetAttempt().GetNonce(), want)}
 		}
 		d := w.deposit(s.GetPubkey())
-		if d == nil || !w.isWanted(d) || seen[string(s.GetPubkey())] {
+		if d == nil || !w.maySign(d) || seen[string(s.GetPubkey())] {
 			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
 		malformed := checkSigned(s)
@@ -197,10 +197,10 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 			return Result{Refusal: refusal}
 		}
 		t := termsOf(w.txn, w.key(s.GetPubkey()).GetOrigin())
-		unlikeKey := t != nil && !hasTerms(t, s.GetCredentials(), s.GetAmountGwei())
-		unlikeEarlier := w.follows(newNoncesPayPresentTerms) &&
+		differsFromKey := t != nil && !hasTerms(t, s.GetCredentials(), s.GetAmountGwei())
+		differsFromEarlier := w.follows(newNoncesPayPresentTerms) &&
 			WasSignedOtherwise(d, s.GetCredentials(), s.GetAmountGwei())
-		if unlikeKey || unlikeEarlier {
+		if differsFromKey || differsFromEarlier {
 			return Result{Refusal: refuseDepositTermsDiffer(s.GetPubkey())}
 		}
 		seen[string(s.GetPubkey())] = true
@@ -249,7 +249,7 @@ func (w depositTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Accou
 func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	a := s.GetAttempt()
 	switch n := len(a.GetRaw()); {
-	case n == 0 || n > maxRaw || len(a.GetTxHash()) != 32:
+	case n == 0 || n > maxTransactionBytes || len(a.GetTxHash()) != 32:
 		return refuseDepositTransactionInvalid(s.GetPubkey(), n, len(a.GetTxHash()))
 	case len(s.GetCredentials()) != 32 || len(s.GetSignature()) != 96:
 		return refuseDepositDataInvalid(s.GetPubkey(), len(s.GetCredentials()), len(s.GetSignature()))
@@ -288,7 +288,7 @@ func checkReplacement(pubkey []byte, attempts []*fsmpb.Attempt, a *fsmpb.Attempt
 		return refuseReplacementNonceDiffers(a.GetNonce(), pubkey, last.GetNonce())
 	case a.GetFeeCapWei() <= last.GetFeeCapWei() || a.GetTipWei() <= last.GetTipWei():
 		return refuseReplacementFeeLow(pubkey, last.GetFeeCapWei(), last.GetTipWei())
-	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32 ||
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxTransactionBytes || len(a.GetTxHash()) != 32 ||
 		hasAttempt(attempts, a.GetTxHash()):
 		return refuseReplacementInvalid(pubkey, len(a.GetRaw()), a.GetTxHash())
 	case len(attempts) >= MaxAttempts:
@@ -321,11 +321,11 @@ func signedKey(d *fsmpb.Deposit) []byte {
 // again when it is signed again. Older program versions did not record the signing time, so their
 // deposits count as signed at cluster time 0.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
-	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
+	return rowsOfLastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
 }
 
-// lastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster time.
-func lastDay[T any](v *View, table, index string) iter.Seq[T] {
+// rowsOfLastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster time.
+func rowsOfLastDay[T any](v *View, table, index string) iter.Seq[T] {
 	now := v.Meta().GetClusterTimeMs()
 	return func(yield func(T) bool) {
 		must(v.txn.Ascend(table, index, orderKey(max(now, DayMS-1)-DayMS+1), func(row any) bool {

@@ -53,7 +53,7 @@ func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 		a.ResumedNonce = max(a.GetResumedNonce(), n)
 	}
 	if paymentsHeld(w.meta) {
-		w.restores().changeRestore().HoldReasons = nil
+		w.restores().mutableRestore().HoldReasons = nil
 	}
 	a.Stop = nil
 	mustInsert(w.txn, tableAccounts, a)

@@ -228,7 +228,7 @@ func TestForeignDepositTakesTheNextKeyOfThePool(t *testing.T) {
 	r.observe(foreign, keys[0])
 	require.Equal(t, [][]byte{pubkey(1)}, r.View().Request("ns", "a").GetReserved(), "a spare key")
 	r.withdraw("a")
-	stock := r.stock(1)
+	stock := r.addFreeKeys(1)
 	require.Equal(t, stock, r.ask("b", "1", 1).Allocation.GetKeys())
 }
 

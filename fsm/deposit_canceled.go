@@ -26,7 +26,7 @@ func (w depositTxn) retireCanceledDeposits() {
 		return
 	}
 	retired := newRetirement()
-	for _, d := range gather(w.view().DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED)) {
+	for _, d := range collectRows(w.view().DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED)) {
 		k := w.key(d.GetPubkey())
 		pool := w.view().PoolByID(PoolID(k))
 		// A restored key may have been paid for after the backup. The confirmation retires it if it was not.
@@ -34,7 +34,7 @@ func (w depositTxn) retireCanceledDeposits() {
 			w.keys().retire(retired, k, RetiredCanceled, canceledDetail)
 		}
 	}
-	w.keys().dropRetired(retired)
+	w.keys().detachRetiredKeys(retired)
 }
 
 // RetireCanceled returns the command that retires a key whose lost deposit differs from the leader's settings. A cluster that is

@@ -23,7 +23,7 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			continue
 		}
 		d := copyDeposit(old)
-		if !observe(d, o) {
+		if !applyObservation(d, o) {
 			continue
 		}
 		if o.GetKind() == fsmpb.Observation_KIND_FOREIGN {
@@ -54,9 +54,9 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 		case fsmpb.Observation_KIND_UNSPECIFIED, fsmpb.Observation_KIND_FOREIGN:
 		}
 	}
-	w.recordSeen(auditaction.DepositsSent, sent)
-	w.recordSeen(auditaction.DepositsMined, mined)
-	w.keys().dropRetired(retired)
+	w.recordObservedDeposits(auditaction.DepositsSent, sent)
+	w.recordObservedDeposits(auditaction.DepositsMined, mined)
+	w.keys().detachRetiredKeys(retired)
 	if anyLost {
 		w.retireCanceledDeposits()
 	}
@@ -71,9 +71,9 @@ func (w depositTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
 }
 
-// recordSeen writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
+// recordObservedDeposits writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
 // because there may be hundreds at a time.
-func (w depositTxn) recordSeen(action auditaction.Action, pubkeys []string) {
+func (w depositTxn) recordObservedDeposits(action auditaction.Action, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))
 	}
@@ -81,10 +81,10 @@ func (w depositTxn) recordSeen(action auditaction.Action, pubkeys []string) {
 
 const blockHashLength = 32
 
-// observe updates the deposit from an observation of the chain. It returns false if the observation does not apply to the
-// deposit (see [matches]).
-func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
-	if !matches(d, o) {
+// applyObservation updates the deposit from an observation of the chain. It returns false if the observation does not apply to the
+// deposit (see [observationApplies]).
+func applyObservation(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
+	if !observationApplies(d, o) {
 		return false
 	}
 	switch o.GetKind() {
@@ -117,9 +117,9 @@ func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	}
 }
 
-// matches reports whether an observation applies to the deposit. It must refer to one of the deposit's recorded transactions
+// observationApplies reports whether an observation applies to the deposit. It must refer to one of the deposit's recorded transactions
 // or to its block, and must contain new information.
-func matches(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
+func observationApplies(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	var (
 		ours      = hasAttempt(d.GetAttempts(), o.GetTxHash())
 		sameBlock = bytes.Equal(d.GetBlockHash(), o.GetBlockHash())
@@ -163,9 +163,9 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 	d.Attempts = nil
 }
 
-// seeFinal records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block from a
+// observeFinalizedBlock records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block from a
 // different chain always replaces the recorded block, whatever its number.
-func (w depositTxn) seeFinal(c *fsmpb.SeeFinal) Result {
+func (w depositTxn) observeFinalizedBlock(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
 		return Result{Refusal: refuseFinalBlockIncomplete()}
@@ -223,7 +223,7 @@ func (w depositTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 }
 
 func (w depositTxn) depositStatus() *fsmpb.DepositStatus {
-	return first[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
+	return rowByID[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
 }
 
 // maxWeiDigits is the maximum length of an amount in wei. A number of 256 bits has at most 78 decimal digits.

@@ -28,9 +28,9 @@ func (v *View) UnpaidOrders() (orders []Order) {
 	for r := range v.Requests() {
 		requested[r.GetPool()] += int(r.GetWant()) - len(r.GetReserved())
 	}
-	byOrigin[0] += v.uncovered(0, requested[0]) + v.unplannedSpares()
+	byOrigin[0] += v.uncoveredKeyCount(0, requested[0]) + v.unplannedSpares()
 	for p := range v.Pools() {
-		wanted := max(v.uncovered(p.GetId(), requested[p.GetId()]), lackingShared(p))
+		wanted := max(v.uncoveredKeyCount(p.GetId(), requested[p.GetId()]), sharedKeyShortfall(p))
 		byOrigin[originIn(p)] += max(0, min(wanted, allowedDeposits(p)))
 	}
 	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
@@ -41,8 +41,8 @@ func (v *View) UnpaidOrders() (orders []Order) {
 	return orders
 }
 
-// uncovered returns for how many of the requested keys the pool has none that is free or due.
-func (v *View) uncovered(pool uint32, requested int) int {
+// uncoveredKeyCount returns for how many of the requested keys the pool has none that is free or due.
+func (v *View) uncoveredKeyCount(pool uint32, requested int) int {
 	return max(0, requested-dueKeys(v.txn, v.Meta(), pool)-countFree(v.txn, pool, requested))
 }
 
@@ -53,7 +53,7 @@ func (v *View) unplannedSpares() int {
 		return lacking
 	}
 	for _, pool := range poolsAwaitedBy(0) {
-		lacking -= countWith(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool))
+		lacking -= countWithPrefix(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool))
 	}
 	return max(0, lacking)
 }

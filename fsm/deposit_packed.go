@@ -41,7 +41,7 @@ const (
 // transactions. All other rows are returned unchanged.
 func pack(row any) any {
 	d, ok := row.(*fsmpb.Deposit)
-	if !ok || isOpen(d) {
+	if !ok || isOpenDeposit(d) {
 		return row
 	}
 	encoded, err := marshal.Marshal(d)
@@ -49,7 +49,7 @@ func pack(row any) any {
 		// A message that was decoded can always be encoded.
 		panic(fmt.Sprintf("encode the deposit for %x: %v", d.GetPubkey(), err))
 	}
-	p := packedOf(encoded)
+	p := packEncodedDeposit(encoded)
 	if p == nil {
 		return row
 	}
@@ -57,15 +57,15 @@ func pack(row any) any {
 	return p
 }
 
-// packedOf packs an encoded deposit without decoding it. It returns nil if the deposit is not
+// packEncodedDeposit packs an encoded deposit without decoding it. It returns nil if the deposit is not
 // final, or is not encoded exactly as [marshal] would do it.
-func packedOf(encoded []byte) *packedDeposit {
+func packEncodedDeposit(encoded []byte) *packedDeposit {
 	p := &packedDeposit{}
 	final := false
 	// These buffers stay on the stack.
 	settings := make([]byte, 0, 128)
 	own := make([]byte, 0, 512)
-	ok := canonicalFields(encoded, depositFields, func(f field) bool {
+	ok := canonicalFields(encoded, depositFields, func(f wireField) bool {
 		switch f.number { //nolint:exhaustive // others need no look
 		case depositPubkey:
 			p.key = new([PubkeyLength]byte)
@@ -82,7 +82,7 @@ func packedOf(encoded []byte) *packedDeposit {
 			binary.BigEndian.PutUint64(p.signed[8:], f.value)
 		}
 		own = append(own, f.encoded...)
-		return f.number != depositAttempts || canonicalFields(f.bytes, attemptFields, func(field) bool { return true })
+		return f.number != depositAttempts || canonicalFields(f.bytes, attemptFields, func(wireField) bool { return true })
 	})
 	if !ok || !final || p.key == nil {
 		return nil
@@ -130,7 +130,7 @@ func unpack(row any) any {
 	}
 	d := &fsmpb.Deposit{}
 	if err := proto.Unmarshal(p.appendTo(make([]byte, 0, p.size())), d); err != nil {
-		// This cannot happen, because packedOf has validated the encoding.
+		// This cannot happen, because packEncodedDeposit has validated the encoding.
 		panic(fmt.Sprintf("decode a final deposit: %v", err))
 	}
 	return d

@@ -16,7 +16,7 @@ import (
 func TestPackedDeposits(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	d := proto.CloneOf(r.View().Deposit(keys[1]))
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, d.GetState())
 	packed, ok := pack(d).(*packedDeposit)
@@ -82,8 +82,8 @@ func TestPackedWithoutDecoding(t *testing.T) {
 		d := anyDeposit(t)
 		encoded, err := marshal.Marshal(d)
 		require.NoError(t, err)
-		p := packedOf(encoded)
-		if !isOpen(d) && len(d.GetPubkey()) == PubkeyLength && len(d.GetLosses()) == 0 {
+		p := packEncodedDeposit(encoded)
+		if !isOpenDeposit(d) && len(d.GetPubkey()) == PubkeyLength && len(d.GetLosses()) == 0 {
 			require.Equal(t, encoded, p.appendTo(nil))
 			require.Len(t, encoded, p.size())
 			taken++
@@ -98,7 +98,7 @@ func TestPackedWithoutDecoding(t *testing.T) {
 		default:
 			encoded = append(encoded, encoded[:at]...)
 		}
-		p = packedOf(encoded)
+		p = packEncodedDeposit(encoded)
 		if p != nil {
 			again := pack(unpack(p))
 			require.Equal(t, p, again)
@@ -112,7 +112,7 @@ func TestPackedInOneWay(t *testing.T) {
 	t.Parallel()
 	encoded, err := marshal.Marshal(&fsmpb.Deposit{Pubkey: make([]byte, PubkeyLength), State: fsmpb.DepositState_DEPOSIT_STATE_FINAL, Seq: 7})
 	require.NoError(t, err)
-	require.NotNil(t, packedOf(encoded))
+	require.NotNil(t, packEncodedDeposit(encoded))
 	for name, other := range map[string][]byte{
 		"a long number":     append(bytes.Clone(encoded[:len(encoded)-1]), 0x87, 0),
 		"a zero":            append(bytes.Clone(encoded), 4<<3, 0),
@@ -126,7 +126,7 @@ func TestPackedInOneWay(t *testing.T) {
 		"a long length":     append(bytes.Clone(encoded), 5<<3|2, 0x81, 0, 9),
 		"a damaged attempt": append(bytes.Clone(encoded), 9<<3|2, 1, 0xff),
 	} {
-		require.Nil(t, packedOf(other), name)
+		require.Nil(t, packEncodedDeposit(other), name)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestPackedInOneWay(t *testing.T) {
 func TestRestoredRowsShare(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(3)
+	r.addFreeKeys(3)
 	keys := r.ask("a", "1", 2).Allocation.GetKeys()
 	restored := New()
 	require.NoError(t, restored.Restore(bytes.NewReader(snapshot(t, r.View()))))

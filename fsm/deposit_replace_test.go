@@ -67,7 +67,7 @@ func TestReplaceDepositRefused(t *testing.T) {
 		"same tip":       {Invalid, odd(func(a *fsmpb.Attempt) { a.TipWei = second.GetTipWei() })},
 		"known bytes":    {Invalid, odd(func(a *fsmpb.Attempt) { a.TxHash = first.GetTxHash() })},
 		"no bytes":       {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = nil })},
-		"too many bytes": {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxRaw+1) })},
+		"too many bytes": {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxTransactionBytes+1) })},
 		"no hash":        {Invalid, odd(func(a *fsmpb.Attempt) { a.TxHash = nil })},
 		"no attempt":     {StaleNonce, &fsmpb.ReplaceDeposit{Pubkey: key}},
 		"no such key":    {NotPending, &fsmpb.ReplaceDeposit{Pubkey: pubkey(99), Attempt: replacement(second)}},

@@ -113,7 +113,7 @@ func (w depositTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 		return refusal
 	case a.GetNonce() != account.GetNextNonce():
 		return refuseNonceOutdated(a.GetNonce(), account.GetNextNonce())
-	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32:
+	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxTransactionBytes || len(a.GetTxHash()) != 32:
 		return refuseStakeChangeInvalid(s.GetId())
 	}
 	w.moveNonce(account, a.GetNonce()+1)
@@ -196,8 +196,8 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 // stored as finished and without a nonce, so that its ID cannot be used again. [restoreTxn.settleAccount] later records the
 // dropped nonces as skipped.
 func (w depositTxn) rewindStakeChanges(old *entryTxn) {
-	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
-	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
+	changes := collectRows(rowsFrom[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
+	for _, s := range append(changes, collectRows(rowsFrom[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
 		if len(w.stakeChange(s.GetId()).GetAttempts()) > 0 {
 			continue
 		}
@@ -215,7 +215,7 @@ func (w depositTxn) rewindStakeChanges(old *entryTxn) {
 }
 
 func (w depositTxn) stakeChange(id string) *fsmpb.StakeChange {
-	return first[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
+	return rowByID[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
 }
 
 func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action auditaction.Action, detail string) {
@@ -232,22 +232,22 @@ const (
 	indexOpenChanges = "open"
 	// indexTopUps has the signed top-ups, oldest first.
 	indexTopUps = "top_ups"
-	// indexAwaited has the stake changes whose transaction is finalized, but whose effect on the beacon chain is not known
+	// indexAwaitsVerdict has the stake changes whose transaction is finalized, but whose effect on the beacon chain is not known
 	// yet, oldest first.
-	indexAwaited = "awaited"
+	indexAwaitsVerdict = "awaited"
 )
 
 func stakeChangeTable() *memdb.TableSchema {
 	byAge := func(s *fsmpb.StakeChange) []byte { return append(orderKey(s.GetPlannedAtMs()), s.GetId()...) }
-	return table(
+	return newTable(
 		tableStakeChanges,
 		func(s *fsmpb.StakeChange) []byte { return []byte(s.GetId()) },
-		partial(indexChangesOfKey, nil, func(s *fsmpb.StakeChange) []byte {
+		partialIndex(indexChangesOfKey, nil, func(s *fsmpb.StakeChange) []byte {
 			return slices.Concat(s.GetOperation().GetPubkey(), []byte(s.GetId()))
 		}),
-		partial(indexOpenChanges, isOpenChange, byAge),
-		partial(indexAwaited, awaitsVerdict, byAge),
-		partial(indexTopUps, func(s *fsmpb.StakeChange) bool {
+		partialIndex(indexOpenChanges, isOpenChange, byAge),
+		partialIndex(indexAwaitsVerdict, awaitsVerdict, byAge),
+		partialIndex(indexTopUps, func(s *fsmpb.StakeChange) bool {
 			return s.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && len(s.GetAttempts()) > 0
 		}, byAge),
 	)
@@ -261,12 +261,12 @@ func awaitsVerdict(s *fsmpb.StakeChange) bool { return s.GetVerdict() == fsmpb.V
 
 // StakeChange returns a top-up, withdrawal or consolidation, or nil if the ID is unknown.
 func (v *View) StakeChange(id string) *fsmpb.StakeChange {
-	return first[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(id))
+	return rowByID[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(id))
 }
 
 // StakeChanges iterates over the stake changes in the order of their IDs, starting at from.
 func (v *View) StakeChanges(from string) iter.Seq[*fsmpb.StakeChange] {
-	return lowerBound[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(from))
+	return rowsFrom[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(from))
 }
 
 // StakeChangesOf iterates over the changes of one key.
@@ -292,7 +292,7 @@ func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 // AwaitedStakeChanges iterates over the stake changes whose transaction is finalized, but whose effect is not known yet. The
 // beacon chain may accept or ignore each of them.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
-	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaited)
+	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaitsVerdict)
 }
 
 // IsStakeChange reports whether txHash belongs to one of the cluster's own stake changes for the key.
@@ -307,5 +307,5 @@ func (v *View) IsStakeChange(pubkey, txHash []byte) bool {
 
 // TopUpsToday iterates over the signed top-ups of the last 24 hours of cluster time.
 func (v *View) TopUpsToday() iter.Seq[*fsmpb.StakeChange] {
-	return lastDay[*fsmpb.StakeChange](v, tableStakeChanges, indexTopUps)
+	return rowsOfLastDay[*fsmpb.StakeChange](v, tableStakeChanges, indexTopUps)
 }

@@ -89,7 +89,7 @@ func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
 		r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
 		r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
 		r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
-		r.ok(&fsmpb.InstallSeed{Sealed: under(1, "sealed"), Fingerprint: "f"})
+		r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"})
 		r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
 		key := r.unused(1)[0]
 		plan := topUp("a", key, 1)

@@ -104,7 +104,7 @@ func TestSignDepositsRefused(t *testing.T) {
 		"no key":              {NotPlanned, of(signed(6, nil))},
 		"no attempt":          {StaleNonce, of(&fsmpb.SignedDeposit{Pubkey: keys[1]})},
 		"no bytes":            {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = nil })},
-		"too many bytes":      {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxRaw+1) })},
+		"too many bytes":      {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxTransactionBytes+1) })},
 		"no hash":             {Invalid, odd(func(a *fsmpb.Attempt) { a.TxHash = nil })},
 		"no credentials":      {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = nil })},
 		"short credentials":   {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = s.GetCredentials()[1:] })},
@@ -237,7 +237,7 @@ func TestLostIsSignedAgainWithAnotherNonce(t *testing.T) {
 	require.LessOrEqual(t, len(d.GetLosses()[0].GetReason()), 1024)
 	r.refused(StaleNonce, &fsmpb.SignDeposits{ChainId: 1, Account: d.GetAccount(), Deposits: []*fsmpb.SignedDeposit{signed(5, key)}})
 
-	r.stock(0 + 1) // a free key does not replace one with a signed deposit
+	r.addFreeKeys(0 + 1) // a free key does not replace one with a signed deposit
 	require.Equal(t, "1", r.holder(key))
 	require.EqualValues(t, 6, r.View().Deposit(key).GetAttempts()[0].GetNonce())
 }

@@ -23,7 +23,7 @@ type entryTxn struct {
 	replacement *store
 	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds [maxCommand].
 	mayBeTooLong bool
-	recorded     recorded
+	callerCache  callerCache
 	// supply has the changes after which keys must be assigned again.
 	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
@@ -34,7 +34,7 @@ type entryTxn struct {
 
 func beginEntry(db *memdb.MemDB, index, term uint64) *entryTxn {
 	txn := db.Txn(true)
-	meta := copyMeta(first[*fsmpb.Meta](txn, tableMeta, []byte{0}))
+	meta := copyMeta(rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0}))
 	meta.AppliedIndex = index
 	meta.AppliedTerm = term
 	return &entryTxn{txn: txn, meta: meta, index: index, term: term}
@@ -98,23 +98,23 @@ func (w *entryTxn) deleteDeposit(d *fsmpb.Deposit) {
 }
 
 func (w *entryTxn) key(pubkey []byte) *fsmpb.Key {
-	return first[*fsmpb.Key](w.txn, tableKeys, pubkey)
+	return rowByID[*fsmpb.Key](w.txn, tableKeys, pubkey)
 }
 
 func (w *entryTxn) deposit(pubkey []byte) *fsmpb.Deposit {
-	return first[*fsmpb.Deposit](w.txn, tableDeposits, pubkey)
+	return rowByID[*fsmpb.Deposit](w.txn, tableDeposits, pubkey)
 }
 
 func (w *entryTxn) allocation(p *fsmpb.Pod) *fsmpb.Allocation {
-	return first[*fsmpb.Allocation](w.txn, tableAllocations, podKey(p.GetNamespace(), p.GetName()))
+	return rowByID[*fsmpb.Allocation](w.txn, tableAllocations, podKey(p.GetNamespace(), p.GetName()))
 }
 
 func (w *entryTxn) request(p *fsmpb.Pod) *fsmpb.Request {
-	return first[*fsmpb.Request](w.txn, tableRequests, podKey(p.GetNamespace(), p.GetName()))
+	return rowByID[*fsmpb.Request](w.txn, tableRequests, podKey(p.GetNamespace(), p.GetName()))
 }
 
-// first returns the row with this id, or nil if there is none. No row has an empty id.
-func first[T any](txn *memdb.Txn, table string, id []byte) T {
+// rowByID returns the row with this id, or nil if there is none. No row has an empty id.
+func rowByID[T any](txn *memdb.Txn, table string, id []byte) T {
 	if len(id) == 0 {
 		var none T
 		return none
@@ -123,8 +123,8 @@ func first[T any](txn *memdb.Txn, table string, id []byte) T {
 	return rowOf[T](row, err)
 }
 
-// lowest returns the first row of a partial index, or nil if it is empty.
-func lowest[T any](txn *memdb.Txn, table, index string) T {
+// lowestRow returns the first row of a partial index, or nil if it is empty.
+func lowestRow[T any](txn *memdb.Txn, table, index string) T {
 	row, err := txn.Lowest(table, index)
 	return rowOf[T](row, err)
 }
@@ -260,23 +260,23 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 	return c
 }
 
-// firstWith returns the first row of an index with this prefix, or nil if there is none.
-func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
+// firstWithPrefix returns the first row of an index with this prefix, or nil if there is none.
+func firstWithPrefix[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
 	for row = range rows[T](txn, table, index, prefix...) {
 		break
 	}
 	return row
 }
 
-// countWith counts the rows of an index whose keys have the prefix.
-func countWith(txn *memdb.Txn, table, index string, prefix []byte) int {
+// countWithPrefix counts the rows of an index whose keys have the prefix.
+func countWithPrefix(txn *memdb.Txn, table, index string, prefix []byte) int {
 	n, err := txn.Count(table, index, prefix, prefix)
 	must(err)
 	return n
 }
 
-// gather collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
-func gather[T any](seq iter.Seq[T]) []T {
+// collectRows collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
+func collectRows[T any](seq iter.Seq[T]) []T {
 	var list []T
 	for row := range seq {
 		list = append(list, row)

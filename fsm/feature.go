@@ -84,7 +84,7 @@ func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if holdsBegin && isRestoreOpen(w.meta) {
 		w.restores().holdAfterUpgrade()
 	}
-	w.restores().doubtUndatedDisputes(w.meta.GetRestore())
+	w.restores().markDisputeAgesUnknown(w.meta.GetRestore())
 	w.deposits().retireCanceledDeposits()
 	return Result{}
 }

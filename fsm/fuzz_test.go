@@ -31,7 +31,7 @@ func FuzzApply(f *testing.F) {
 	} {
 		f.Add(entry(f, command(1, 1, body), command(1, 1, &fsmpb.Allocate{Pod: pod, Keys: 1})))
 	}
-	snap := snapshot(f, furnished(f).View())
+	snap := snapshot(f, populatedReplica(f).View())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m := New()
 		require.NoError(t, m.Restore(bytes.NewReader(snap)))
@@ -56,7 +56,7 @@ func TestAnyCommands(t *testing.T) {
 }
 
 func anyCommands(t *rapid.T) {
-	r := furnished(t)
+	r := populatedReplica(t)
 	for range rapid.IntRange(1, 4).Draw(t, "entries") {
 		batch := &fsmpb.Batch{}
 		for range rapid.IntRange(1, 3).Draw(t, "commands") {
@@ -145,7 +145,7 @@ func drawValue(t *rapid.T, f protoreflect.FieldDescriptor, empty protoreflect.Va
 // FuzzRestore: any stream is refused, or gives a state that can be read, written and changed.
 func FuzzRestore(f *testing.F) {
 	f.Add(snapshot(f, New().View()))
-	f.Add(snapshot(f, furnished(f).View()))
+	f.Add(snapshot(f, populatedReplica(f).View()))
 	f.Add([]byte{})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -35,7 +35,7 @@ func TestCheckFinds(t *testing.T) {
 			mustInsert(txn, tableKeys, k)
 		},
 		"free key without proof": func(v *View, txn *memdb.Txn) {
-			k := copyKey(lowest[*fsmpb.Key](txn, tableKeys, indexFree))
+			k := copyKey(lowestRow[*fsmpb.Key](txn, tableKeys, indexFree))
 			k.Fence = 99
 			mustInsert(txn, tableKeys, k)
 		},
@@ -50,7 +50,7 @@ func TestCheckFinds(t *testing.T) {
 			mustInsert(txn, tableRequests, r)
 		},
 		"reservation that nobody knows": func(v *View, txn *memdb.Txn) {
-			k := copyKey(lowest[*fsmpb.Key](txn, tableKeys, indexFree))
+			k := copyKey(lowestRow[*fsmpb.Key](txn, tableKeys, indexFree))
 			k.ReservedBy = "ns/nobody"
 			mustInsert(txn, tableKeys, k)
 		},
@@ -179,7 +179,7 @@ func TestCheckFinds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := furnished(t)
+			r := populatedReplica(t)
 			require.NoError(t, r.View().Check())
 			txn := r.store.Load().db.Txn(true)
 			plant(r.View(), txn)

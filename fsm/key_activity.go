@@ -38,7 +38,7 @@ func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 	return IsContradicted(k) || waivesChainCheck
 }
 
-func withCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsmpb.Proof {
+func withActivityCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsmpb.Proof {
 	p = proto.CloneOf(p)
 	p.Check = check
 	p.ActiveEpoch = activeEpoch
@@ -83,7 +83,7 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 		}
 		switch k := current(f); {
 		case k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED:
-			w.setCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
+			w.setActivityCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
 			w.record(auditaction.KeyActive, hexName(k.GetPubkey()), detail)
 		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
 			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
@@ -91,7 +91,7 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	}
 	for _, f := range c.GetQuiet() {
 		if k := current(f); k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED {
-			w.setCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
+			w.setActivityCheck(k, fsmpb.Proof_CHECK_UNSPECIFIED, 0)
 			w.record(auditaction.KeyInactive, hexName(k.GetPubkey()),
 				fmt.Sprintf("in the two epochs up to %d", c.GetEpoch()))
 		}
@@ -100,9 +100,9 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	return Result{}
 }
 
-func (w keyTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch uint64) {
+func (w keyTxn) setActivityCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch uint64) {
 	k := copyKey(old)
-	k.Proof = withCheck(k.GetProof(), check, activeEpoch)
+	k.Proof = withActivityCheck(k.GetProof(), check, activeEpoch)
 	w.putKey(k)
 }
 

@@ -27,7 +27,7 @@ func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if refusal := w.checkSearch(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if refusal := w.checkAllFound(c); refusal != nil {
+	if refusal := w.checkFoundKeys(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	s := proto.CloneOf(c.GetSearch())
@@ -63,7 +63,7 @@ func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
-	if refusal := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); refusal != nil {
+	if refusal := w.checkFoundKeys(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	for _, f := range found {
@@ -79,9 +79,9 @@ func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	return Result{}
 }
 
-func (w keyTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
+func (w keyTxn) checkFoundKeys(c *fsmpb.AdoptKeys) *Refusal {
 	for i, f := range c.GetFound() {
-		if refusal := w.checkFound(c, i, f); refusal != nil {
+		if refusal := w.checkFoundKey(c, i, f); refusal != nil {
 			return refusal
 		}
 	}
@@ -123,7 +123,7 @@ func SameSearch(one, other *fsmpb.SeedSearch) bool {
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
 }
 
-func (w keyTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
+func (w keyTxn) checkFoundKey(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
 	index := f.GetIndex()
 	lowestIndex := c.GetFirstIndex()
 	if i > 0 {
@@ -190,7 +190,7 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 		k = copyKey(k)
 		w.leaveRequest(k)
 		if d != nil {
-			w.giveUpNonces(d)
+			w.skipNoncesOf(d)
 			w.deleteDeposit(d)
 		}
 	}
@@ -200,7 +200,7 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k.Restored = false
 	if !signed && hasPools(w.txn) {
 		// Leave the key without a pool until an admin chooses one, because the chain does not show the pool.
-		k.Origin = unplaced << termsBits
+		k.Origin = unplacedPoolID << termsBits
 	}
 	w.putKey(k)
 	w.record(auditaction.KeyAdopt, hexName(k.GetPubkey()), fmt.Sprintf(
@@ -215,7 +215,7 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 // imported again.
 func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
 	w.restores().explainNonce(f, d)
-	w.giveUpNonces(d)
+	w.skipNoncesOf(d)
 	w.deleteDeposit(d)
 	k = copyKey(k)
 	k.Adopted = f.GetStake()
@@ -230,20 +230,20 @@ func (w keyTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
-// giveUpNonces marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the
+// skipNoncesOf marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the
 // deposit is deleted, so that the state still accounts for every used nonce.
-func (w keyTxn) giveUpNonces(d *fsmpb.Deposit) {
-	give := func(chainID uint64, address []byte, nonce uint64) {
+func (w keyTxn) skipNoncesOf(d *fsmpb.Deposit) {
+	skip := func(chainID uint64, address []byte, nonce uint64) {
 		a := proto.CloneOf(w.deposits().account(chainID, address))
-		giveUp(a, nonce, nonce)
+		addSkippedNonces(a, nonce, nonce)
 		mustInsert(w.txn, tableAccounts, a)
 	}
 	for i, l := range d.GetLosses() {
 		if i == 0 || !sameNonce(l, d.GetLosses()[i-1]) {
-			give(l.GetChainId(), l.GetAccount(), l.GetNonce())
+			skip(l.GetChainId(), l.GetAccount(), l.GetNonce())
 		}
 	}
 	if len(d.GetAttempts()) > 0 {
-		give(d.GetChainId(), d.GetAccount(), d.GetAttempts()[0].GetNonce())
+		skip(d.GetChainId(), d.GetAccount(), d.GetAttempts()[0].GetNonce())
 	}
 }

@@ -34,7 +34,7 @@ func search(from, to uint64, done bool, found ...uint64) *fsmpb.AdoptKeys {
 	return c
 }
 
-func TestAdoptedKeysRest(t *testing.T) {
+func TestAdoptedKeysAreQuarantined(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.ask("a", "1", 1)
@@ -90,7 +90,7 @@ func TestAdoptKeysThatAreKnown(t *testing.T) {
 func TestAdoptAnImportedKey(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: under(1, "x")}}})
+	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "x")}}})
 	r.ok(search(0, 30, true, 2))
 	require.True(t, r.View().Key(pubkey(2)).GetImported())
 	require.Nil(t, r.View().Key(pubkey(2)).GetAdopted())

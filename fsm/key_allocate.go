@@ -59,7 +59,7 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		w.requestFromPredecessor(held, c)
 	default:
 		held = w.resumeHolding(held)
-		if has := size(held.GetKeys()); n > has {
+		if has := count32(held.GetKeys()); n > has {
 			w.requestKeys(c, n-has)
 		}
 	}
@@ -90,7 +90,7 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	reservesPaused := old.GetRemote() && !c.remote && w.anyPaused(old.GetReserved())
 	ofOtherPool := old != nil && old.GetPool() != c.pool
 	if old.GetBlocked() || ofOtherPool || reservesPaused {
-		w.withdraw(old)
+		w.withdrawRequest(old)
 		old = nil
 	}
 	sameUID := old.GetPod().GetUid() == p.GetUid()
@@ -106,17 +106,17 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	r.Want = want
 	r.Remote = c.remote
 	r.Pool = c.pool
-	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
+	requestText := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
-		w.record(auditaction.AllocationRequest, p.FullName(), asked)
+		w.record(auditaction.AllocationRequest, p.FullName(), requestText)
 		w.grantFreeKeys(r)
 		w.assignKeys()
 		return
 	}
 	mustInsert(w.txn, tableRequests, r)
 	w.markPoolChanged(c.pool)
-	w.trim(r)
-	w.record(auditaction.AllocationRequest, p.FullName(), asked)
+	w.trimReservations(r)
+	w.record(auditaction.AllocationRequest, p.FullName(), requestText)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
 }
@@ -157,7 +157,7 @@ func (w keyTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
-	granted := a.GetKeys()[size(a.GetKeys())-r.GetWant():]
+	granted := a.GetKeys()[count32(a.GetKeys())-r.GetWant():]
 	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a))
 }
 
@@ -178,7 +178,7 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 		r.Keys = n
 	default:
 		if r != nil {
-			w.withdraw(r)
+			w.withdrawRequest(r)
 		}
 		r = w.newRequest(p, n)
 	}
@@ -188,7 +188,7 @@ func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	r.Remote = c.remote
 	r.Pool = c.pool
 	for _, pubkey := range held.GetKeys() {
-		if size(r.GetReserved()) >= n || held.GetPool() != c.pool {
+		if count32(r.GetReserved()) >= n || held.GetPool() != c.pool {
 			break
 		}
 		if k := w.key(pubkey); k.GetReservedBy() == "" && PoolID(k) == c.pool {
@@ -255,7 +255,7 @@ func (w keyTxn) grantIfReady(r *fsmpb.Request) {
 
 // holderText formats an allocation's pod UID and fencing token for the detail of an audit record.
 func (w keyTxn) holderText(a *fsmpb.Allocation) string {
-	if !w.audited() {
+	if !w.isAudited() {
 		return ""
 	}
 	return audit.Holder{UID: a.GetPod().GetUid(), Fence: a.GetFence(), Remote: a.GetRemote()}.String()

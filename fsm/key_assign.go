@@ -37,13 +37,13 @@ import (
 //	free                   held             All keys of a request are free.               grantKey
 //	held                   resting          The pod is released, ends or loses its lease. quarantine
 //	resting                held             The same UID asks for its keys again.         resumeHolding
-//	held, resting          free             There is a proof, and its wait is over.       endQuarantine, endQuarantinesWithoutPod
-//	held                   free             A pod of the remote signer loses the key.     takeBack
+//	held, resting          free             There is a proof, and its wait has ended.     endQuarantine, endQuarantinesWithoutPod
+//	held                   free             A pod of the remote signer loses the key.     takeKeysFromPod
 //	free                   shared           The key's pool is shared.                     updateSharedKeys
 //	shared                 free             Sharing ends, or the key is moved.            updateSharedKeys, move
 //	free, shared           resting          The key ran outside the cluster.              quarantineAfterOtherSigner
 //	any                    retired          key_retire.go lists the reasons.              retire
-//	retired                resting          The key is imported again, or paid for late.  returnKey, acceptDeposit
+//	retired                resting          The key is imported again, or paid for late.  reimportRetiredKey, acceptDeposit
 //
 // A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed, every key that would become free
 // enters quarantine instead.
@@ -87,12 +87,12 @@ import (
 // Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
 // "generated" state. Another pool may need that key, so the loop then runs again.
 func (w keyTxn) assignKeys() {
-	for again := true; again; again = w.supply.generated {
+	for repeat := true; repeat; repeat = w.supply.generated {
 		w.fillRequests(0)
 		w.planSpareKeys()
 		w.markPoolsForGeneratedKeys()
 		for _, pool := range w.poolsToVisit() {
-			w.dropExcess(pool)
+			w.dropExcessDeposits(pool)
 			w.fillRequests(pool)
 			w.pools().updateSharedKeys(pool)
 			w.pools().planShared(pool)
@@ -104,24 +104,24 @@ func (w keyTxn) assignKeys() {
 	}
 }
 
-// dropExcess drops planned deposits, newest first, until the pool is within its limit.
-func (w keyTxn) dropExcess(pool uint32) {
+// dropExcessDeposits drops planned deposits, newest first, until the pool is within its limit.
+func (w keyTxn) dropExcessDeposits(pool uint32) {
 	if remainingDeposits(w.txn, pool) >= 0 {
 		return
 	}
-	for _, d := range slices.Backward(gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))) {
+	for _, d := range slices.Backward(collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))) {
 		if remainingDeposits(w.txn, pool) < 0 {
-			w.dropPlanned(d)
+			w.dropPlannedDeposit(d)
 		}
 	}
 }
 
 func firstUnfilled(txn *memdb.Txn, pool uint32) *fsmpb.Request {
-	return firstWith[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool))
+	return firstWithPrefix[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool))
 }
 
 func (w keyTxn) firstKey(index string, pool uint32) *fsmpb.Key {
-	return firstWith[*fsmpb.Key](w.txn, tableKeys, index, poolKey(pool))
+	return firstWithPrefix[*fsmpb.Key](w.txn, tableKeys, index, poolKey(pool))
 }
 
 func (w keyTxn) fillRequests(pool uint32) {
@@ -140,7 +140,7 @@ func (w keyTxn) reservePausedKeys(pool uint32) {
 	if nextPaused(pool) == nil {
 		return
 	}
-	for _, r := range gather(rows[*fsmpb.Request](w.txn, tableRequests, indexUnfilled, poolKey(pool)...)) {
+	for _, r := range collectRows(rows[*fsmpb.Request](w.txn, tableRequests, indexUnfilled, poolKey(pool)...)) {
 		if r.GetRemote() && !w.reserveKeys(copyRequest(r), nextPaused) {
 			return
 		}
@@ -156,7 +156,7 @@ func (w keyTxn) replacePlannedDeposits(pool uint32) {
 			w.dropCoveredDeposits(pool)
 			return
 		}
-		w.swap(d, k)
+		w.swapPlannedDeposit(d, k)
 	}
 }
 
@@ -175,9 +175,9 @@ func (w keyTxn) reserveForAll(pool uint32) {
 		from(w.firstAvailable)
 		return
 	}
-	due := dueKeysUpTo(w.txn, w.meta, pool, lackingKeys(w.txn, pool))
+	due := dueKeysUpTo(w.txn, w.meta, pool, unreservedDemand(w.txn, pool))
 	from(w.firstPaidKey)
-	left := lackingKeys(w.txn, pool) - due
+	left := unreservedDemand(w.txn, pool) - due
 	from(func(uint32) *fsmpb.Key {
 		left--
 		if left < 0 {
@@ -234,11 +234,11 @@ func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool)); k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
-	return lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+	return lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 }
 
-// swap drops the unsigned deposit d. The request that was waiting for d reserves an already paid key instead.
-func (w keyTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
+// swapPlannedDeposit drops the unsigned deposit d. The request that was waiting for d reserves an already paid key instead.
+func (w keyTxn) swapPlannedDeposit(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
 	at := slices.IndexFunc(r.GetReserved(), func(b []byte) bool { return bytes.Equal(b, unpaid.GetPubkey()) })
@@ -266,9 +266,9 @@ func (w keyTxn) unreserve(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// trim releases the surplus reservations of a request that has reserved more keys than it wants.
-func (w keyTxn) trim(r *fsmpb.Request) {
-	if size(r.GetReserved()) <= r.GetWant() {
+// trimReservations releases the surplus reservations of a request that has reserved more keys than it wants.
+func (w keyTxn) trimReservations(r *fsmpb.Request) {
+	if count32(r.GetReserved()) <= r.GetWant() {
 		return
 	}
 	r = copyRequest(r)
@@ -283,8 +283,8 @@ func (w keyTxn) trim(r *fsmpb.Request) {
 	mustInsert(w.txn, tableRequests, r)
 }
 
-// withdraw deletes a request and assigns its reserved keys to others.
-func (w keyTxn) withdraw(r *fsmpb.Request) {
+// withdrawRequest deletes a request and assigns its reserved keys to others.
+func (w keyTxn) withdrawRequest(r *fsmpb.Request) {
 	w.deleteRequest(r)
 	w.assignKeys()
 }
@@ -337,18 +337,18 @@ func (w keyTxn) free(keys []*fsmpb.Key) {
 // dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops
 // one unsigned deposit for each such key that no other request needs.
 func (w keyTxn) dropCoveredDeposits(pool uint32) {
-	unpaid := countWith(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
+	unpaid := countWithPrefix(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
 	for range unclaimedDueKeys(w.txn, w.meta, pool, unpaid) {
 		d := w.deposits().firstUnpaidDeposit(pool)
 		if d == nil {
 			return
 		}
-		w.dropPlanned(d)
+		w.dropPlannedDeposit(d)
 	}
 }
 
-// dropPlanned drops a deposit that was never signed. If a request reserved its key, that request lacks a key again.
-func (w keyTxn) dropPlanned(d *fsmpb.Deposit) {
+// dropPlannedDeposit drops a deposit that was never signed. If a request reserved its key, that request lacks a key again.
+func (w keyTxn) dropPlannedDeposit(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)

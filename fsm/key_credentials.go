@@ -20,7 +20,7 @@ func (v *View) RecordsCredentials() bool { return v.Meta().GetFeatureLevel() >= 
 // that the beacon chain last showed. If no beacon node has reported the validator, they follow from its deposit and from the
 // cluster's stake changes.
 func (v *View) CurrentCredentials(k *fsmpb.Key) []byte {
-	if observed := first[*fsmpb.ObservedCredentials](v.txn, tableCredentials, k.GetPubkey()); observed != nil {
+	if observed := rowByID[*fsmpb.ObservedCredentials](v.txn, tableCredentials, k.GetPubkey()); observed != nil {
 		return observed.GetCredentials()
 	}
 	credentials := k.GetAdopted().GetCredentials()

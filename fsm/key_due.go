@@ -32,7 +32,7 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	due, err := txn.Len(tableKeys, indexKeyFreeAt)
 	must(err)
 	if due > 0 && hasPools(txn) {
-		due = countWith(txn, tableKeys, indexDue, poolKey(pool))
+		due = countWithPrefix(txn, tableKeys, indexDue, poolKey(pool))
 	}
 	due += pausedFreeKeys(txn, pool)
 	for _, id := range poolsAwaitedBy(pool) {
@@ -80,20 +80,20 @@ func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
 func poolsAwaitedBy(pool uint32) []uint32 {
 	if pool == 0 {
 		// A key without a pool may belong to the default pool. Named pools pay nothing at all while there is such a key.
-		return []uint32{pool, unplaced}
+		return []uint32{pool, unplacedPoolID}
 	}
 	return []uint32{pool}
 }
 
 func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
-	return countWith(txn, tableKeys, indexPaused, poolKey(pool))
+	return countWithPrefix(txn, tableKeys, indexPaused, poolKey(pool))
 }
 
 // AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests need a key that is free but
 // paused. The result is nil if the requests can be served without paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
-	k := firstWith[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
-	if k == nil || lackingKeys(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
+	k := firstWithPrefix[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
+	if k == nil || unreservedDemand(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
 		return nil
 	}
 	return v.Pause(KeyTarget(k.GetPubkey()))
@@ -111,7 +111,7 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	if !isDue(a) {
 		return 0, 0
 	}
-	successor := first[*fsmpb.Request](txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
+	successor := rowByID[*fsmpb.Request](txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
 	atMS = a.GetFreeAtMs()
 	if a.GetProof() == nil {
 		atMS = a.GetLeaseUntilMs() + a.GetLeaseWaitMs()
@@ -119,8 +119,8 @@ func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	return atMS, len(a.GetKeys()) - len(successor.GetReserved())
 }
 
-// lackingKeys counts the keys that requests have yet to reserve.
-func lackingKeys(txn *memdb.Txn, pool uint32) int {
+// unreservedDemand counts the keys that requests have yet to reserve.
+func unreservedDemand(txn *memdb.Txn, pool uint32) int {
 	n := 0
 	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool)...) {
 		n += int(r.GetWant()) - len(r.GetReserved())
@@ -134,7 +134,7 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) 
 	if !hasDueKeys(txn, meta, pool) {
 		return 0
 	}
-	lacking := lackingKeys(txn, pool)
+	lacking := unreservedDemand(txn, pool)
 	return max(0, dueKeysUpTo(txn, meta, pool, lacking+limit)-lacking)
 }
 

@@ -25,14 +25,14 @@ const tableCountedExits = "counted_exits"
 func countedExitTable() *memdb.TableSchema {
 	byEnd := func(e *fsmpb.CountedExit) []byte { return append(orderKey(e.GetUntilMs()), e.GetPubkey()...) }
 	byPool := func(e *fsmpb.CountedExit) []byte { return append(poolKey(e.GetPool()), byEnd(e)...) }
-	return table(tableCountedExits, (*fsmpb.CountedExit).GetPubkey, partial(indexOrder, nil, byEnd), partial(indexOfPool, nil, byPool))
+	return newTable(tableCountedExits, (*fsmpb.CountedExit).GetPubkey, partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool))
 }
 
 // ExitsToday returns how many validators count toward the pool's daily limit of exits.
 func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool) }
 
 func exitsToday(txn *memdb.Txn, pool uint32) int {
-	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool))
+	return countWithPrefix(txn, tableCountedExits, indexOfPool, poolKey(pool))
 }
 
 // ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command,
@@ -73,8 +73,8 @@ func exitingKeys(c *fsmpb.AllowExits) [][]byte {
 	return pubkeys
 }
 
-func exitsSubject(c *fsmpb.AllowExits) subject {
-	return subject{auditaction.KeyExit, hexNames(exitingKeys(c))}
+func exitsSubject(c *fsmpb.AllowExits) auditSubject {
+	return auditSubject{auditaction.KeyExit, hexNames(exitingKeys(c))}
 }
 
 // EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does a consolidation into
@@ -95,7 +95,7 @@ func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 		if k == nil {
 			return refuseKeyUnknown(hexName(pubkey))
 		}
-		if seen[string(pubkey)] || first[*fsmpb.CountedExit](w.txn, tableCountedExits, pubkey) != nil {
+		if seen[string(pubkey)] || rowByID[*fsmpb.CountedExit](w.txn, tableCountedExits, pubkey) != nil {
 			continue
 		}
 		seen[string(pubkey)] = true
@@ -123,7 +123,7 @@ func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 // expireCountedExits deletes the exits that are a day old.
 func (w keyTxn) expireCountedExits() {
 	for {
-		oldest := lowest[*fsmpb.CountedExit](w.txn, tableCountedExits, indexOrder)
+		oldest := lowestRow[*fsmpb.CountedExit](w.txn, tableCountedExits, indexOrder)
 		if oldest == nil || oldest.GetUntilMs() > w.meta.GetClusterTimeMs() {
 			return
 		}
@@ -134,7 +134,7 @@ func (w keyTxn) expireCountedExits() {
 // keepCountedExits runs during a restore. It copies the exits that count toward the daily limit from the discarded state, so
 // that the restore does not reset the limit. Each exit keeps the remainder of its 24 hours.
 func (w keyTxn) keepCountedExits(old *entryTxn) {
-	for exit := range lowerBound[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
+	for exit := range rowsFrom[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
 		pool, exists := w.restores().samePool(old, exit.GetPool())
 		if !exists {
 			continue
@@ -146,9 +146,9 @@ func (w keyTxn) keepCountedExits(old *entryTxn) {
 	}
 }
 
-func (c *checker) checkCountedExits() {
+func (c *invariantChecker) checkCountedExits() {
 	now := c.meta.GetClusterTimeMs()
-	for exit := range lowerBound[*fsmpb.CountedExit](c.view.txn, tableCountedExits, nil) {
+	for exit := range rowsFrom[*fsmpb.CountedExit](c.view.txn, tableCountedExits, nil) {
 		if exit.GetUntilMs() <= now || exit.GetUntilMs() > now+DayMS {
 			c.failf("the exit of key %x counts until %d ms, and it is %d", exit.GetPubkey(), exit.GetUntilMs(), now)
 		}

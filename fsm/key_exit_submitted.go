@@ -20,13 +20,13 @@ func (v *View) TracksExits() bool { return v.Meta().GetFeatureLevel() >= Revocat
 
 // SubmittedExit returns the exit that the cluster has submitted for a key, or nil if there is none.
 func (v *View) SubmittedExit(pubkey []byte) *fsmpb.SubmittedExit {
-	return first[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, pubkey)
+	return rowByID[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, pubkey)
 }
 
 // AwaitedExits iterates over the submitted exits that the chain did not show when it was last read, each with its key.
 func (v *View) AwaitedExits() iter.Seq2[*fsmpb.Key, *fsmpb.SubmittedExit] {
 	return func(yield func(*fsmpb.Key, *fsmpb.SubmittedExit) bool) {
-		for exit := range lowerBound[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, nil) {
+		for exit := range rowsFrom[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, nil) {
 			k := v.Key(exit.GetPubkey())
 			awaited := k != nil && !HasExitEpoch(k)
 			if awaited && !yield(k, exit) {
@@ -80,15 +80,15 @@ func (w keyTxn) endSubmittedExit(k *fsmpb.Key) {
 // keepSubmittedExits adds the exits of the discarded state to those of the backup. An exit whose key the backup lacks is kept
 // too, and is sent again if the key returns.
 func (w keyTxn) keepSubmittedExits(old *entryTxn) {
-	for exit := range lowerBound[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
+	for exit := range rowsFrom[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
 		if !HasExited(w.key(exit.GetPubkey())) {
 			mustInsert(w.txn, tableSubmittedExits, exit)
 		}
 	}
 }
 
-func (c *checker) checkSubmittedExits() {
-	for exit := range lowerBound[*fsmpb.SubmittedExit](c.view.txn, tableSubmittedExits, nil) {
+func (c *invariantChecker) checkSubmittedExits() {
+	for exit := range rowsFrom[*fsmpb.SubmittedExit](c.view.txn, tableSubmittedExits, nil) {
 		if HasExited(c.view.Key(exit.GetPubkey())) {
 			c.failf("the exit of key %x is still submitted, although its validator has exited", exit.GetPubkey())
 		}

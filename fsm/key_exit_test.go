@@ -21,7 +21,7 @@ func TestExitsAreLimitedForEachPool(t *testing.T) {
 	r := newReplica(t)
 	r.putPool("a", sharedAt(2))
 	others := r.payPools()
-	keys := r.stock(4)
+	keys := r.addFreeKeys(4)
 	backup := snapshot(t, r.View())
 	change := func(id string, op *fsmpb.StakeOperation) *fsmpb.PlanStakeChange {
 		c := topUp(id, op.GetPubkey(), 1)
@@ -55,7 +55,7 @@ func TestExitsAreLimitedForEachPool(t *testing.T) {
 func TestLimitOfExitsNeedsItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	unlimited := r.View().ExitCommands(exitsOf(0, keys...))
 	require.Len(t, unlimited, 2)
 	require.NoError(t, r.View().Accepts(unlimited[0]))
@@ -76,7 +76,7 @@ func (r *replica) awaitedExits() (keys [][]byte) {
 func TestSubmittedExitIsAwaitedUntilTheChainShowsIt(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	r.ok(exitsOf(0, keys[1]))
 	r.ok(submissionOf(keys[0], 5))
 	for _, step := range []struct {
@@ -97,7 +97,7 @@ func TestSubmittedExitIsAwaitedUntilTheChainShowsIt(t *testing.T) {
 func TestRejectionDropsOnlyAnExitThatWasRequestedOnce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	r.ok(submissionOf(keys[0], 5))
 	r.ok(submissionOf(keys[1], 5))
 	r.ok(submissionOf(keys[1], 6))
@@ -111,7 +111,7 @@ func TestRejectionDropsOnlyAnExitThatWasRequestedOnce(t *testing.T) {
 func TestRestoreKeepsTheSubmittedExitsOfBothStates(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.ok(submissionOf(keys[0], 5))
 	backup := snapshot(t, r.View())
 	r.ok(submissionOf(keys[1], 6))

@@ -22,7 +22,7 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 		w.retireExported(g, w.key(pubkey), c.GetExportId())
 		w.record(auditaction.KeyExport, hexName(pubkey), c.GetExportId())
 	}
-	w.dropRetired(g)
+	w.detachRetiredKeys(g)
 	w.assignKeys()
 	return Result{}
 }
@@ -51,34 +51,34 @@ func repeatsExport(k *fsmpb.Key, c *fsmpb.ExportKeys) bool {
 // if it was retired because of a third-party deposit, or if an operator retired it after it was paid for or came from outside.
 // The validator of such a key may still be active, and needs no deposit from this cluster.
 func (v *View) CanReturn(k *fsmpb.Key) bool {
-	return (&entryTxn{txn: v.txn, meta: v.Meta()}).keys().canReturn(k)
+	return (&entryTxn{txn: v.txn, meta: v.Meta()}).keys().canReimport(k)
 }
 
-func (w keyTxn) canReturn(k *fsmpb.Key) bool {
+func (w keyTxn) canReimport(k *fsmpb.Key) bool {
 	switch k.GetRetiredReason() {
 	case RetiredExported, RetiredForeign:
 		return true
 	case RetiredOperator:
 		// After a restore, an operator retires the exported keys that the cluster has forgotten.
-		paid := w.follows(paidKeysReturn) && !isOpen(w.deposit(k.GetPubkey()))
+		paid := w.follows(paidKeysReturn) && !isOpenDeposit(w.deposit(k.GetPubkey()))
 		return paid || IsFromOutside(k)
 	}
 	return false
 }
 
-// returnKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
+// reimportRetiredKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
 // imported one.
-func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
+func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
-	counting := w.pools().poolsThatCount(old)
+	countingPools := w.pools().poolsThatCount(old)
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
 		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
-		w.giveUpNonces(d)
+		w.skipNoncesOf(d)
 		w.deleteDeposit(d)
 		d = nil
 	}
-	depositIsOpen := d != nil && isOpen(d)
-	if !w.follows(retiredKeysReturn) || !w.canReturn(old) || depositIsOpen {
+	depositIsOpen := d != nil && isOpenDeposit(d)
+	if !w.follows(retiredKeysReturn) || !w.canReimport(old) || depositIsOpen {
 		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
 		// again.
 		return false
@@ -91,7 +91,7 @@ func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmp
 	k.Fence = w.nextFence()
 	k.ProofFence = 0
 	k.FreeAtMs = 0
-	w.pools().enterPool(k, pool, counting)
+	w.pools().enterPool(k, pool, countingPools)
 	if d == nil && k.GetAdopted() == nil {
 		k.DepositCheck = check
 		k.Imported = true

@@ -50,15 +50,16 @@ type Use struct {
 	Export *fsmpb.ExportKeys
 }
 
-type gate struct {
+// keyGate decides whether a key may sign, become a keystore or be exported.
+type keyGate struct {
 	view View
 	// meta is given apart, because the counters of a view lag while an entry is applied.
 	meta *fsmpb.Meta
 }
 
-func (v *View) gate() *gate { return &gate{view: *v, meta: v.Meta()} }
+func (v *View) gate() *keyGate { return &keyGate{view: *v, meta: v.Meta()} }
 
-func (w keyTxn) gate() *gate { return &gate{view: View{txn: w.txn}, meta: w.meta} }
+func (w keyTxn) gate() *keyGate { return &keyGate{view: View{txn: w.txn}, meta: w.meta} }
 
 // RefuseUse returns why a key may not be used now, or nil if it may. The view can be outdated on
 // any node, so this answer alone authorizes neither a new block or attestation nor the disclosure
@@ -71,7 +72,7 @@ func (v *View) WaitEndsAt(k *fsmpb.Key) uint64 { return v.gate().waitEndsAt(k, F
 
 // refuse is the gate. The order of its checks is part of the log's format, because the first
 // refusal is recorded.
-func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
+func (g *keyGate) refuse(pubkey []byte, use Use) *Refusal {
 	k := g.view.Key(pubkey)
 	if k == nil {
 		return refuseKeyUnknown(hexName(pubkey))
@@ -100,7 +101,7 @@ func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
 
 // refuseKeystores asks the gate for each key of an allocation, because a pod gets all its keystores
 // or none.
-func (g *gate) refuseKeystores(a *fsmpb.Allocation) *Refusal {
+func (g *keyGate) refuseKeystores(a *fsmpb.Allocation) *Refusal {
 	for _, pubkey := range a.GetKeys() {
 		if refusal := g.refuse(pubkey, Use{Purpose: ForKeystore, Pod: a.GetPod()}); refusal != nil {
 			return refusal
@@ -109,11 +110,11 @@ func (g *gate) refuseKeystores(a *fsmpb.Allocation) *Refusal {
 	return nil
 }
 
-func (g *gate) allocationOf(k *fsmpb.Key) *fsmpb.Allocation {
+func (g *keyGate) allocationOf(k *fsmpb.Key) *fsmpb.Allocation {
 	return g.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
 }
 
-func (g *gate) refuseBanned(k *fsmpb.Key) *Refusal {
+func (g *keyGate) refuseBanned(k *fsmpb.Key) *Refusal {
 	return refuseKeystoresOf(g.view.PoolByID(PoolID(k)))
 }
 
@@ -125,7 +126,7 @@ func isHeldBy(k *fsmpb.Key, p *fsmpb.Pod) bool {
 
 // refuseSigner refuses a pod unless it holds the key through the remote signer, or has joined the
 // key's shared pool.
-func (g *gate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
+func (g *keyGate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
 	switch p := use.Pod; {
 	case use.AnyPod:
 		return g.refuseOutOfService(k)
@@ -140,7 +141,7 @@ func (g *gate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
 }
 
 // refuseHolder refuses a pod unless it holds the key as a keystore.
-func (g *gate) refuseHolder(k *fsmpb.Key, use Use) *Refusal {
+func (g *keyGate) refuseHolder(k *fsmpb.Key, use Use) *Refusal {
 	switch p := use.Pod; {
 	case g.view.IsWithSigner(k):
 		return refuseKeystoreWithSigner(hexName(k.GetPubkey()))
@@ -155,7 +156,7 @@ func (g *gate) refuseHolder(k *fsmpb.Key, use Use) *Refusal {
 }
 
 // refuseOutOfService refuses a key that no pod can have now.
-func (g *gate) refuseOutOfService(k *fsmpb.Key) *Refusal {
+func (g *keyGate) refuseOutOfService(k *fsmpb.Key) *Refusal {
 	name := hexName(k.GetPubkey())
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
@@ -173,7 +174,7 @@ func (g *gate) refuseOutOfService(k *fsmpb.Key) *Refusal {
 
 // refuseExporter refuses to export a key that has no deposit, or with which another party may still
 // sign.
-func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
+func (g *keyGate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	name := hexName(k.GetPubkey())
 	held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
 	switch {
@@ -187,7 +188,7 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 		return refuseKeyShared(name)
 	case isExported(k) && !repeatsExport(k, c) && !c.GetAgain():
 		return refuseKeyExported(name, k.GetRetiredDetail())
-	case isExported(k), g.isCleared(k):
+	case isExported(k), g.isWaitFinished(k):
 		return nil
 	}
 	// A key that was retired for another reason skipped the quarantine, so its last holder may
@@ -195,16 +196,16 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	return g.refuseOutOfService(k)
 }
 
-// isCleared reports whether a quarantined key's last user is known to have stopped long enough ago.
+// isWaitFinished reports whether a quarantined key's last user is known to have stopped long enough ago.
 // Such a key only waits for its deposit or its pool.
-func (g *gate) isCleared(k *fsmpb.Key) bool {
+func (g *keyGate) isWaitFinished(k *fsmpb.Key) bool {
 	mayRunElsewhere := useElsewhereIsWaitedOut.holdsIn(g.meta) && WaitsForChain(k)
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
 }
 
 // refuseCarriedBlock refuses a new export while a pause stands in for a block, because the block
 // would have refused it.
-func (g *gate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
+func (g *keyGate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	pause := g.view.Pause(KeyTarget(k.GetPubkey()))
 	interrupted := pause.GetExportId() != "" && pause.GetExportId() == c.GetExportId()
 	onlyExported := (isExported(k) || interrupted) && len(pause.GetPods()) == 0
@@ -214,7 +215,7 @@ func (g *gate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	return refuseExportBlocked(hexName(k.GetPubkey()))
 }
 
-func (g *gate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
+func (g *keyGate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
 	if pause := g.view.PauseOf(p, k); pause != nil {
 		return RefusePausedKeystores(pause)
 	}
@@ -223,7 +224,7 @@ func (g *gate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
 
 // refuseWait keeps a secret in the cluster while its receiver could contradict another user. An
 // interrupted export may be repeated at once, because its secret may have left already.
-func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
+func (g *keyGate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 	switch {
 	case g.waitEndsAt(k, use.Purpose) <= g.meta.GetClusterTimeMs():
 		return nil
@@ -238,7 +239,7 @@ func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 // waitEndsAt returns the latest of the waits that apply: the barrier of the last restore, the wait
 // after a use outside the cluster, and the wait for the previous holder. A pod that holds the key
 // has been allowed to skip the last one.
-func (g *gate) waitEndsAt(k *fsmpb.Key, purpose Purpose) uint64 {
+func (g *keyGate) waitEndsAt(k *fsmpb.Key, purpose Purpose) uint64 {
 	a := g.allocationOf(k)
 	end := max(g.meta.GetRestore().GetBarrierMs(), a.GetWithheldUntilMs())
 	if purpose == ForKeystore {

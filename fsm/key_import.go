@@ -9,9 +9,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// maxSealedKey is the maximum length, in bytes, of an encrypted secret key. It leaves room for the 32 bytes of the key and
+// maxEncryptedKeyBytes is the maximum length, in bytes, of an encrypted secret key. It leaves room for the 32 bytes of the key and
 // the overhead of the cipher.
-const maxSealedKey = 256
+const maxEncryptedKeyBytes = 256
 
 // indexKeyFreeAt orders quarantined keys by the cluster time at which they become free. It has only the keys for which
 // [quarantineEnds] is true.
@@ -36,13 +36,13 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		return pool.GetId()
 	}
 	for i, k := range c.GetKeys() {
-		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {
+		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxEncryptedKeyBytes {
 			return Result{Refusal: refuseImportedKeyInvalid(i, len(k.GetPubkey()), len(k.GetSealed()))}
 		}
 		if r := w.seal().checkCiphertext(k.GetSealed()); r != nil {
 			return Result{Refusal: r}
 		}
-		if old := w.key(k.GetPubkey()); w.canReturn(old) && poolByID(w.txn, poolFor(old)).GetDeleted() {
+		if old := w.key(k.GetPubkey()); w.canReimport(old) && poolByID(w.txn, poolFor(old)).GetDeleted() {
 			return Result{Refusal: refuseFormerPoolDeleted(hexName(k.GetPubkey()), w.view().PoolOf(old))}
 		}
 	}
@@ -53,7 +53,7 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		if old := w.key(k.GetPubkey()); old != nil {
-			fresh[i] = w.returnKey(old, k.GetSealed(), poolFor(old), check)
+			fresh[i] = w.reimportRetiredKey(old, k.GetSealed(), poolFor(old), check)
 			continue
 		}
 		fresh[i] = true
@@ -131,7 +131,7 @@ func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		k.ProvenSecond = w.clusterSecond()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
-			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
+			k.Proof = withActivityCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
 		}
 	}
 	if old.GetProof().GetRanElsewhere() {
@@ -195,7 +195,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 // firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending if some
 // member has deposit settings, because such a member reads the chain.
 func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
-	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
+	for m := range rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.follows(importsNeedADeposit) {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 		}

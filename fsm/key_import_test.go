@@ -12,7 +12,7 @@ import (
 func importOf(keys ...[]byte) *fsmpb.ImportKeys {
 	c := &fsmpb.ImportKeys{}
 	for _, k := range keys {
-		c.Keys = append(c.Keys, &fsmpb.ImportedKey{Pubkey: k, Sealed: append(under(1, "sealed "), k[0])})
+		c.Keys = append(c.Keys, &fsmpb.ImportedKey{Pubkey: k, Sealed: append(ciphertextUnder(1, "sealed "), k[0])})
 	}
 	return c
 }
@@ -31,7 +31,7 @@ func (r *replica) confirm(pubkey []byte, wait uint64) {
 	r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: r.View().Key(pubkey).GetFence(), Proof: proof(), WaitMs: wait})
 }
 
-func TestImportedKeysRestForever(t *testing.T) {
+func TestImportedKeysStayInQuarantine(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := pubkeys(100, 2)
@@ -44,12 +44,12 @@ func TestImportedKeysRestForever(t *testing.T) {
 	require.Equal(t, 1, r.View().Shortfall(), "nobody gets a key whose validator may run")
 	k := r.View().Key(keys[1])
 	require.True(t, k.GetImported())
-	require.Equal(t, append(under(1, "sealed "), keys[1][0]), k.GetSealed())
+	require.Equal(t, append(ciphertextUnder(1, "sealed "), keys[1][0]), k.GetSealed())
 	require.NotEqual(t, k.GetFence(), k.GetProofFence())
 	require.Nil(t, r.View().Deposit(keys[0]))
 }
 
-func TestConfirmedKeysAreHandedOutWithoutADeposit(t *testing.T) {
+func TestConfirmedKeysAreAssignedWithoutADeposit(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	keys := pubkeys(100, 2)
@@ -112,7 +112,7 @@ func TestOneTickFreesManyImportedKeysInOrder(t *testing.T) {
 func TestConfirmStoppedRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	derived := r.stock(1)[0]
+	derived := r.addFreeKeys(1)[0]
 	r.ask("a", "1", 1)
 	r.free("a", nil, 0)
 	key := pubkey(100)
@@ -141,12 +141,12 @@ func TestConfirmStoppedRefused(t *testing.T) {
 func TestImportRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	good := &fsmpb.ImportedKey{Pubkey: pubkey(1), Sealed: under(1, "s")}
+	good := &fsmpb.ImportedKey{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, "s")}
 	for name, bad := range map[string]*fsmpb.ImportedKey{
 		"empty":        {},
-		"short key":    {Pubkey: pubkey(1)[:47], Sealed: under(1, "s")},
+		"short key":    {Pubkey: pubkey(1)[:47], Sealed: ciphertextUnder(1, "s")},
 		"no secret":    {Pubkey: pubkey(1)},
-		"large secret": {Pubkey: pubkey(1), Sealed: make([]byte, maxSealedKey+1)},
+		"large secret": {Pubkey: pubkey(1), Sealed: make([]byte, maxEncryptedKeyBytes+1)},
 	} {
 		t.Log(name)
 		r.refused(Invalid, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{good, bad}})
@@ -158,12 +158,12 @@ func TestImportOfKnownKeysChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.generate(2)
-	old := r.stock(1)[0]
+	old := r.addFreeKeys(1)[0]
 	keys := [][]byte{pubkey(100), pubkey(1), pubkey(100), pubkey(101), old}
 	require.Equal(t, Imported{true, false, false, true, false}, r.importNew(keys...))
 	before := digest(r.View())
 	again := importOf(keys...)
-	again.Keys[0].Sealed = under(1, "sealed by another hand")
+	again.Keys[0].Sealed = ciphertextUnder(1, "sealed by another hand")
 	require.Equal(t, Imported{false, false, false, false, false}, r.ok(again))
 	require.Equal(t, before, digest(r.View()))
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_FREE, r.View().Key(old).GetState(), "a key of the seed stays what it is")
@@ -175,7 +175,7 @@ func TestImportOfKnownKeysChangesNothing(t *testing.T) {
 }
 
 // An imported key may belong to a later index of the seed.
-func TestGenerationPassesImportedKeysOver(t *testing.T) {
+func TestGenerationSkipsImportedKeys(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.importNew(pubkey(0), pubkey(2))

@@ -29,7 +29,7 @@ func TestNextUIDWithWatermarksNeedsNoWait(t *testing.T) {
 			t.Parallel()
 			for _, proofFirst := range []bool{false, true} {
 				r := newReplica(t)
-				keys := r.stock(2)
+				keys := r.addFreeKeys(2)
 				r.ask("a", "1", 2)
 				next := proto.Message(&fsmpb.Allocate{Pod: testPod("a", "2"), Keys: tt.keys, SlashingProtection: tt.protects})
 				if tt.remote {
@@ -101,7 +101,7 @@ func TestObservePods(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
-			r.stock(1)
+			r.addFreeKeys(1)
 			r.ask("a", "1", 1)
 			a := r.View().Allocation("ns", "a")
 			first := seen(fsmpb.PodObservation_KIND_SEEN, "m", nil)
@@ -129,7 +129,7 @@ func TestOutOfServiceNeedsARecord(t *testing.T) {
 			t.Run(name+" "+uid, func(t *testing.T) {
 				t.Parallel()
 				r := newReplica(t)
-				r.stock(1)
+				r.addFreeKeys(1)
 				r.ask("a", "1", 1)
 				observe := func(o *fsmpb.PodObservation) any {
 					o = proto.CloneOf(o)
@@ -154,7 +154,7 @@ func TestOutOfServiceNeedsARecord(t *testing.T) {
 func TestHolderThatTakesItsTime(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.ask("a", "1", 1)
 	see := func(kind fsmpb.PodObservation_Kind, code string) *fsmpb.Allocation {
 		o := &fsmpb.PodObservation{
@@ -208,7 +208,7 @@ func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
-			r.stock(1)
+			r.addFreeKeys(1)
 			r.ask("a", "1", 1)
 			r.ok(&fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000, WaitMs: 1})
 			r.ask("a", "1", 2)

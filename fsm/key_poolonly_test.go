@@ -24,7 +24,7 @@ func (r *replica) askPool(name, uid string, n uint32) Allocated {
 func TestPoolOnly(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(3)
+	r.addFreeKeys(3)
 	r.refused(PoolShort, poolOnly("a", "1", 4))
 	require.Nil(t, r.askPool("a", "1", 2).Request)
 	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 2)
@@ -69,7 +69,7 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 	name := c.GetPod().FullName()
 	uid := c.GetPod().GetUid()
 	held := before.allocations[name]
-	asked := before.requests[name]
+	request := before.requests[name]
 	own := map[string]bool{}
 	for _, k := range held.GetKeys() {
 		by := before.keys[string(k)].GetReservedBy()
@@ -77,12 +77,12 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			own[string(k)] = true
 		}
 	}
-	if asked.GetPod().GetUid() == uid || held == nil {
-		for _, k := range asked.GetReserved() {
+	if request.GetPod().GetUid() == uid || held == nil {
+		for _, k := range request.GetReserved() {
 			own[string(k)] = true
 		}
 	}
-	joins := asked.GetPod().GetUid() == uid && asked.GetKeys() >= c.GetKeys()
+	joins := request.GetPod().GetUid() == uid && request.GetKeys() >= c.GetKeys()
 	free := map[string]bool{}
 	for pubkey, k := range before.keys {
 		// A paused key counts as due instead.

@@ -51,7 +51,7 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 	case a == nil && r == nil:
 		return Result{Refusal: refuseNothingToRelease(p.FullName())}
 	case c.GetFence() == 0 && r != nil:
-		w.withdraw(r)
+		w.withdrawRequest(r)
 		if a == nil {
 			w.confirmFormerHolder(c)
 		}
@@ -110,13 +110,13 @@ type releaseReason struct {
 // that uses the remote signer never had the secret keys, so it needs neither a proof from the
 // caller nor a new waiting period. If why.code is empty, an allocation that is already in
 // quarantine keeps its recorded reason.
-func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
+func (w keyTxn) quarantine(old *fsmpb.Allocation, reason releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
-		w.withdraw(r)
+		w.withdrawRequest(r)
 	}
 	if old.GetRemote() {
-		why.proof = remoteProof()
-		why.waitMS = 0
+		reason.proof = remoteProof()
+		reason.waitMS = 0
 		w.signing().rememberRemote(old)
 	}
 	a := copyAllocation(old)
@@ -127,19 +127,19 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		a.Code = ""
 		a.Detail = ""
 	}
-	if why.code != "" {
-		a.Code = truncate(why.code)
-		a.Detail = truncate(why.detail)
+	if reason.code != "" {
+		a.Code = truncate(reason.code)
+		a.Detail = truncate(reason.detail)
 	}
 	if held {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 		a.Fence = w.nextFence()
 		a.SinceWallMs = w.cmd.GetWallMs()
 		w.record(auditaction.AllocationRest, a.GetPod().FullName(),
-			plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(why.code))
+			plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(reason.code))
 	}
-	if why.proof != nil && a.GetProof() == nil {
-		w.recordProof(a, why)
+	if reason.proof != nil && a.GetProof() == nil {
+		w.recordProof(a, reason)
 	}
 	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() ||
 		w.successorTakesAll(a)) {
@@ -171,15 +171,15 @@ func reasonSuffix(code string) string {
 // recordProof stores the proof of termination in the allocation, and sets the end of the
 // quarantine. It also stores the leader's wall-clock time. The holder cannot have signed after that
 // time.
-func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
+func (w keyTxn) recordProof(a *fsmpb.Allocation, reason releaseReason) {
 	a.Proof = &fsmpb.Proof{
-		Kind:   why.proof.GetKind(),
-		By:     truncate(why.proof.GetBy()),
-		Detail: truncate(why.proof.GetDetail()),
+		Kind:   reason.proof.GetKind(),
+		By:     truncate(reason.proof.GetBy()),
+		Detail: truncate(reason.proof.GetDetail()),
 		WallMs: w.cmd.GetWallMs(),
 		Second: w.clusterSecond(),
 	}
-	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(why.waitMS, maxWaitMS)
+	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(reason.waitMS, maxWaitMS)
 	for _, pubkey := range a.GetKeys() {
 		a.FreeAtMs = max(a.GetFreeAtMs(), w.key(pubkey).GetFreeAtMs())
 	}
@@ -194,8 +194,8 @@ func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 // treats the keys' history as unknown.
 func (w keyTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r := w.request(a.GetPod())
-	n := size(a.GetKeys())
-	if !r.GetBlocked() || r.GetWant() != n || size(r.GetReserved()) != n {
+	n := count32(a.GetKeys())
+	if !r.GetBlocked() || r.GetWant() != n || count32(r.GetReserved()) != n {
 		return false
 	}
 	getsKeystoresSafely := r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
@@ -210,7 +210,7 @@ const maxWaitMS = 1 << 50
 func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
 	w.markPoolChanged(a.GetPool())
-	w.unblock(a.GetPod())
+	w.unblockRequest(a.GetPod())
 	keys := make([]*fsmpb.Key, len(a.GetKeys()))
 	for i, pubkey := range a.GetKeys() {
 		k := copyKey(w.key(pubkey))
@@ -243,9 +243,9 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	w.forgetKeystores(a)
 }
 
-// unblock lets a pod's request for keys proceed. A request is blocked while another pod with the
+// unblockRequest lets a pod's request for keys proceed. A request is blocked while another pod with the
 // same name but a different UID still has an allocation.
-func (w keyTxn) unblock(p *fsmpb.Pod) {
+func (w keyTxn) unblockRequest(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
 		r.Blocked = false
@@ -304,7 +304,7 @@ func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 // stops signing long before its lease expires.
 func (w keyTxn) endLeases() {
 	for {
-		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
+		a := lowestRow[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
 		if a == nil || a.GetLeaseUntilMs() > w.meta.GetClusterTimeMs() {
 			return
 		}
@@ -323,7 +323,7 @@ func (w keyTxn) endLeases() {
 	}
 }
 
-const maxObservePods = 1000
+const maxPodObservations = 1000
 
 // ObservedPods is the result of an ObservePods command. It counts the observations that changed the
 // state. The others were already known, or referred to an earlier allocation.
@@ -331,8 +331,8 @@ type ObservedPods int
 
 // observePods records what Kubernetes reported about pods that have an allocation.
 func (w keyTxn) observePods(c *fsmpb.ObservePods) Result {
-	if n := len(c.GetPods()); n == 0 || n > maxObservePods {
-		return Result{Refusal: refuseObservationCountInvalid(n, maxObservePods)}
+	if n := len(c.GetPods()); n == 0 || n > maxPodObservations {
+		return Result{Refusal: refuseObservationCountInvalid(n, maxPodObservations)}
 	}
 	if c.GetKubernetesUid() == "" || len(c.GetKubernetesUid()) > maxName {
 		return Result{Refusal: refuseKubernetesMissing()}
@@ -394,20 +394,20 @@ func (w keyTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 		a.NodeUid = truncate(o.GetNodeUid())
 		a.KubernetesUid = kubernetes
 	}
-	why := releaseReason{code: o.GetCode(), detail: o.GetDetail()}
+	reason := releaseReason{code: o.GetCode(), detail: o.GetDetail()}
 	if o.GetKind() == fsmpb.PodObservation_KIND_PROVEN {
 		if !proofApplies(o, old, kubernetes) {
 			return false
 		}
-		why.proof = o.GetProof()
-		why.waitMS = o.GetWaitMs()
+		reason.proof = o.GetProof()
+		reason.waitMS = o.GetWaitMs()
 	}
-	stillUnproven := why.proof == nil &&
+	stillUnproven := reason.proof == nil &&
 		a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || stillUnproven {
 		return w.updateHolder(a, old, o)
 	}
-	w.quarantine(a, why)
+	w.quarantine(a, reason)
 	return true
 }
 

@@ -16,13 +16,13 @@ import (
 func TestQuarantineLastsUntilProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	key := r.stock(1)[0]
+	key := r.addFreeKeys(1)[0]
 	r.ask("a", "1", 1)
 	fence := r.View().Allocation("ns", "a").GetFence()
 	r.free("a", nil, 0)
-	resting := r.View().Allocation("ns", "a")
-	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING, resting.GetState())
-	require.Greater(t, resting.GetFence(), fence)
+	quarantined := r.View().Allocation("ns", "a")
+	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING, quarantined.GetState())
+	require.Greater(t, quarantined.GetFence(), fence)
 
 	for range 100 {
 		r.ok(&fsmpb.Tick{ElapsedMs: MaxTickMS})
@@ -44,7 +44,7 @@ func TestQuarantineLastsUntilProof(t *testing.T) {
 func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.ask("a", "1", 1)
 	r.free("a", proof(), 100)
 	r.ok(&fsmpb.Tick{ElapsedMs: 40})
@@ -58,10 +58,10 @@ func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	require.Nil(t, r.View().Allocation("ns", "a"))
 }
 
-func TestTickEndsManyRestsInOrder(t *testing.T) {
+func TestTickEndsManyQuarantinesInOrder(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(3)
+	r.addFreeKeys(3)
 	for i, name := range []string{"c", "a", "b"} {
 		r.ask(name, "1", 1)
 		r.free(name, proof(), uint64(10*(i+1)))
@@ -77,7 +77,7 @@ func TestTickEndsManyRestsInOrder(t *testing.T) {
 func TestEndlessWait(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.ask("a", "1", 1)
 	r.ok(&fsmpb.Tick{ElapsedMs: 10})
 	r.free("a", proof(), 1<<64-1)
@@ -88,7 +88,7 @@ func TestEndlessWait(t *testing.T) {
 func TestReleaseRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.ask("a", "1", 1)
 	r.ask("w", "1", 1) // waits
 	fence := r.View().Allocation("ns", "a").GetFence()
@@ -135,7 +135,7 @@ func TestReleaseRefused(t *testing.T) {
 func TestWithdrawNamesTheUID(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	withdraw := func(pod, uid string) *fsmpb.Release {
 		return &fsmpb.Release{Namespace: "ns", Pod: pod, PodUid: uid}
 	}

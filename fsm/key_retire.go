@@ -48,7 +48,7 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 		}
 		w.rememberKeystore(w.key(pubkey), was.GetHolder())
 	}
-	w.dropRetired(g)
+	w.detachRetiredKeys(g)
 	w.placeGenesisKeys(c.GetPubkeys())
 	w.assignKeys()
 	return Result{}
@@ -144,7 +144,7 @@ func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
 }
 
 // retire takes a key out of use and adds it to g. Every retirement goes through this function. If the key may be in a request
-// or an allocation, the caller must pass g to [keyTxn.dropRetired] afterwards.
+// or an allocation, the caller must pass g to [keyTxn.detachRetiredKeys] afterwards.
 func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	if was.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return
@@ -182,10 +182,10 @@ func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	w.record(auditaction.KeyRetire, hexName(k.GetPubkey()), detail.String())
 }
 
-// dropRetired removes retired keys from the requests and allocations that list them.
-func (w keyTxn) dropRetired(g *retirement) {
+// detachRetiredKeys removes retired keys from the requests and allocations that list them.
+func (w keyTxn) detachRetiredKeys(g *retirement) {
 	for _, p := range g.requests {
-		w.dropReserved(p, g.removed)
+		w.removeFromRequest(p, g.removed)
 	}
 	var ended []*fsmpb.Allocation
 	for _, p := range g.holders {
@@ -193,7 +193,7 @@ func (w keyTxn) dropRetired(g *retirement) {
 		if w.follows(recordsListKeys) {
 			w.recordRemoval(auditaction.AllocationDrop, a, g.removed)
 		}
-		w.dropHeld(p, g.removed)
+		w.removeFromAllocation(p, g.removed)
 		if a.GetProof() != nil && w.allocation(p) == nil {
 			ended = append(ended, a)
 		}
@@ -203,8 +203,8 @@ func (w keyTxn) dropRetired(g *retirement) {
 	}
 }
 
-// dropReserved removes retired keys from a request, which then has to reserve others.
-func (w keyTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
+// removeFromRequest removes retired keys from a request, which then has to reserve others.
+func (w keyTxn) removeFromRequest(p *fsmpb.Pod, removed map[string]bool) {
 	r := copyRequest(w.request(p))
 	r.Reserved = slices.DeleteFunc(r.Reserved, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	r.Ready = 0
@@ -216,25 +216,25 @@ func (w keyTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableRequests, r)
 }
 
-// dropHeld removes keys from an allocation and gives the allocation a new fencing token. The remaining keys keep their
+// removeFromAllocation removes keys from an allocation and gives the allocation a new fencing token. The remaining keys keep their
 // order, and an empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so
 // that the pod still gets as many as it asked for.
-func (w keyTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
+func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {
 		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore has moved them.
 		w.markPoolChanged(a.GetPool())
 	}
-	had := size(a.GetKeys())
+	countBefore := count32(a.GetKeys())
 	a.Keys = slices.DeleteFunc(a.Keys, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	if r := w.request(p); r != nil && !r.GetBlocked() {
 		r = copyRequest(r)
-		r.Want += had - size(a.GetKeys())
+		r.Want += countBefore - count32(a.GetKeys())
 		mustInsert(w.txn, tableRequests, r)
 	}
 	if len(a.GetKeys()) == 0 {
 		mustDelete(w.txn, tableAllocations, a)
-		w.unblock(p)
+		w.unblockRequest(p)
 		return
 	}
 	a.Fence = w.nextFence()

@@ -28,7 +28,7 @@ const severalPods = "\x00"
 
 func listsPods(p *fsmpb.Pause) bool { return len(p.GetPods()) > 0 }
 
-func lists(p *fsmpb.Pause, pod *fsmpb.Pod) bool {
+func pauseListsPod(p *fsmpb.Pause, pod *fsmpb.Pod) bool {
 	return slices.ContainsFunc(p.GetPods(), func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) })
 }
 
@@ -48,7 +48,7 @@ func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 		for p := range v.Pauses() {
 			for _, pod := range p.GetPods() {
 				pubkey, _ := hex.DecodeString(strings.TrimPrefix(p.GetTarget().GetName(), "0x"))
-				if !yield(cmp.Or(v.Key(pubkey), &fsmpb.Key{Pubkey: pubkey, Origin: unplaced << termsBits}), pod) {
+				if !yield(cmp.Or(v.Key(pubkey), &fsmpb.Key{Pubkey: pubkey, Origin: unplacedPoolID << termsBits}), pod) {
 					return
 				}
 			}
@@ -58,17 +58,17 @@ func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 
 // pausesAwaiting returns the pauses that the stop of a pod changes.
 func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
-	alone := gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
-	withOthers := gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
+	alone := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
+	withOthers := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
 	return slices.DeleteFunc(append(alone, withOthers...), func(p *fsmpb.Pause) bool {
 		changes := w.follows(pausesForgetStoppedPods) || endsWithItsPods(p)
-		return !changes || !lists(p, pod)
+		return !changes || !pauseListsPod(p, pod)
 	})
 }
 
 // rememberKeystore pauses a key that was just retired, if it can return and its former holder got keystores.
 func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
-	if !w.follows(keysRememberKeystores) || holder == nil || w.allocation(holder).GetRemote() || !w.canReturn(k) {
+	if !w.follows(keysRememberKeystores) || holder == nil || w.allocation(holder).GetRemote() || !w.canReimport(k) {
 		return
 	}
 	w.signing().pauseForPod(KeyTarget(k.GetPubkey()), holder, fsmpb.Pause_BLOCK_RETIRED_IN_POD)
@@ -95,9 +95,9 @@ func (w keyTxn) forgetKeystores(a *fsmpb.Allocation) {
 	}
 	pauses := w.pausesAwaiting(a.GetPod())
 	now := w.meta.GetClusterTimeMs()
-	restOfWait := &fsmpb.ResumeSigning{WaitMs: max(a.GetFreeAtMs(), now) - now}
+	remainingWait := &fsmpb.ResumeSigning{WaitMs: max(a.GetFreeAtMs(), now) - now}
 	for _, p := range pauses {
-		w.signing().forgetPod(p, a.GetPod(), restOfWait)
+		w.signing().forgetPod(p, a.GetPod(), remainingWait)
 	}
 	if len(pauses) > 0 {
 		w.endQuarantinesWithoutPod()

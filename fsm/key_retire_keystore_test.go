@@ -21,7 +21,7 @@ func TestOnlyAnOperatorConfirmsTheStopOfAFormerHolder(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{HistoryLevel, GenesisLevel} {
 		r := newReplicaAt(t, level)
-		key := r.stock(1)[0]
+		key := r.addFreeKeys(1)[0]
 		r.ask("a", "1", 1)
 		r.retireByForce(key)
 		for _, p := range []*fsmpb.Proof{nil, {Kind: fsmpb.Proof_KIND_CALLER}, {Kind: fsmpb.Proof_KIND_POD_TERMINATED}} {
@@ -39,7 +39,7 @@ func TestOnlyAnOperatorConfirmsTheStopOfAFormerHolder(t *testing.T) {
 func TestReleaseForgetsAPodThatStoppedBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, HistoryLevel)
-	key := r.stock(2)[0]
+	key := r.addFreeKeys(2)[0]
 	r.ask("a", "1", 2)
 	r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(key)), Reason: "leaked"})
 	r.retireByForce(key)
@@ -114,7 +114,7 @@ func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
 	t.Parallel()
 	for _, p := range []*fsmpb.Proof{nil, proof()} {
 		r := newReplica(t)
-		key := r.stock(2)[0]
+		key := r.addFreeKeys(2)[0]
 		r.ask("a", "1", 1)
 		r.retireByForce(key)
 		r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 1})

@@ -23,10 +23,10 @@ func auditOf(r *replica, action string) (n int, detail string) {
 	return n, detail
 }
 
-func TestRetiredKeyOfThePoolIsNeverHandedOut(t *testing.T) {
+func TestRetiredFreeKeyIsNeverAssigned(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	r.retire(RetiredExited, keys[0])
 	k := r.View().Key(keys[0])
 	require.Equal(t, retired, k.GetState())
@@ -41,11 +41,11 @@ func TestRetiredKeyOfThePoolIsNeverHandedOut(t *testing.T) {
 
 func TestRetiredKeyLeavesItsAllocation(t *testing.T) {
 	t.Parallel()
-	for _, resting := range []bool{false, true} {
+	for _, quarantined := range []bool{false, true} {
 		r := newReplica(t)
-		keys := r.stock(3)
+		keys := r.addFreeKeys(3)
 		before := r.ask("a", "1", 3).Allocation
-		if resting {
+		if quarantined {
 			r.free("a", proof(), 100)
 			before = r.View().Allocation("ns", "a")
 		}
@@ -58,7 +58,7 @@ func TestRetiredKeyLeavesItsAllocation(t *testing.T) {
 		require.Nil(t, r.View().Key(keys[1]).GetHolder())
 		_, detail := auditOf(r, "key.retire")
 		require.Equal(t, "slashed: seen; held by ns/a with UID 1", detail)
-		if resting {
+		if quarantined {
 			r.ok(&fsmpb.Tick{ElapsedMs: 100})
 			require.Nil(t, r.View().Allocation("ns", "a"))
 			require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))
@@ -76,7 +76,7 @@ func TestRetiredKeyLeavesItsAllocation(t *testing.T) {
 func TestRetiringTheLastKeyEndsAnAllocation(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.ask("a", "1", 2)
 	require.True(t, r.ask("a", "2", 1).Request.GetBlocked())
 	r.retire(RetiredExited, keys[0])
@@ -92,7 +92,7 @@ func TestRetiringTheLastKeyEndsAnAllocation(t *testing.T) {
 func TestRetiringKeepsARequestWhole(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.ask("a", "1", 2)
 	r.generate(4)
 	reserved := r.ask("a", "1", 4).Request.GetReserved() // the free key, and one without a deposit
@@ -129,7 +129,7 @@ func TestRetiringAndDeposits(t *testing.T) {
 func TestOperatorsRetireWhatIsInUseOnlyWithForce(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.ask("a", "1", 1)
 	r.ask("b", "1", 1)
 	r.free("b", nil, 0)
@@ -151,7 +151,7 @@ func TestOperatorsRetireWhatIsInUseOnlyWithForce(t *testing.T) {
 func TestValidatorStatusIsKept(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	key := r.stock(1)[0]
+	key := r.addFreeKeys(1)[0]
 	see := func(v *fsmpb.Validator) *fsmpb.Key {
 		r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{v, {Pubkey: pubkey(99), Status: "active_ongoing"}}})
 		return r.View().Key(key)
@@ -171,9 +171,9 @@ func TestValidatorStatusIsKept(t *testing.T) {
 	r.refused(Invalid, &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: key, Status: strings.Repeat("s", 65)}}})
 }
 
-func TestImportedKeysAreRetiredWhileTheyRest(t *testing.T) {
+func TestImportedKeysAreRetiredInQuarantine(t *testing.T) {
 	t.Parallel()
-	for name, confirmed := range map[string]bool{"nobody vouched yet": false, "during the wait after an operator's word": true} {
+	for name, confirmed := range map[string]bool{"nobody vouched yet": false, "during the wait after an operator's confirmation": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
@@ -201,7 +201,7 @@ func TestImportedKeysAreRetiredWhileTheyRest(t *testing.T) {
 func TestRetiredKeysComeBackByNoPath(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(4)
+	keys := r.addFreeKeys(4)
 	r.ask("a", "1", 2)
 	r.retire(RetiredExited, keys[0])
 	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(), "the holder itself asks again")

@@ -62,7 +62,7 @@ func (w keyTxn) planSpareKeys() {
 		planned = planned[:last]
 	}
 	for n := have + len(planned); n < wanted; n++ {
-		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+		k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -72,10 +72,10 @@ func (w keyTxn) planSpareKeys() {
 
 // unreservedDeposits examines a pool's unfinished deposits whose keys are not reserved. It returns how many of them are
 // signed, and lists the ones that were never signed, oldest first. A deposit whose transactions were lost is in neither
-// group (see [depositTxn.isWanted]).
+// group (see [depositTxn.maySign]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
 	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
-		d := first[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
+		d := rowByID[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
 		switch {
 		case isUnpaid(d):
 			planned = append(planned, d)
@@ -89,7 +89,7 @@ func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsm
 
 // countFree counts the free keys of a pool that are neither reserved nor paused. It stops counting at the limit.
 func countFree(txn *memdb.Txn, pool uint32, limit int) int {
-	return min(max(0, limit), countWith(txn, tableKeys, indexFree, poolKey(pool)))
+	return min(max(0, limit), countWithPrefix(txn, tableKeys, indexFree, poolKey(pool)))
 }
 
 // Spares counts the keys that no request reserves.
@@ -113,13 +113,13 @@ func (v *View) SpareShortfall() int {
 }
 
 // checkSpares checks that the right number of deposits is planned for spare keys.
-func (c *checker) checkSpares() {
+func (c *invariantChecker) checkSpares() {
 	s := c.view.Spares()
 	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0, s.Wanted) > s.Wanted {
 		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
-	k := lowest[*fsmpb.Key](c.view.txn, tableKeys, indexGenerated)
+	k := lowestRow[*fsmpb.Key](c.view.txn, tableKeys, indexGenerated)
 	if k != nil && c.view.SpareShortfall() > 0 {
 		c.failf("%d spare keys are missing while key %x is to be had", c.view.SpareShortfall(), k.GetPubkey())
 	}

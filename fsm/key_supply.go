@@ -75,10 +75,10 @@ func (w keyTxn) markPoolsForGeneratedKeys() {
 // that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
 // key has changed, the result has all named pools.
 func (w keyTxn) poolsToVisit() (pools []uint32) {
-	if !slices.Contains(w.supply.pools, unplaced) {
+	if !slices.Contains(w.supply.pools, unplacedPoolID) {
 		return slices.Compact(slices.Sorted(slices.Values(w.supply.pools)))
 	}
-	for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
+	for p := range rowsFrom[*fsmpb.Pool](w.txn, tablePools, nil) {
 		pools = append(pools, p.GetId())
 	}
 	return pools

@@ -38,7 +38,7 @@ func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
 
 // withdrawKeystoreRequests withdraws all pending requests that ask for keystores from the pool.
 func (w keyTxn) withdrawKeystoreRequests(pool uint32) {
-	for _, r := range gather(lowerBound[*fsmpb.Request](w.txn, tableRequests, nil)) {
+	for _, r := range collectRows(rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil)) {
 		if r.GetPool() == pool && !r.GetRemote() {
 			w.deleteRequest(r)
 		}
@@ -51,7 +51,7 @@ func (w keyTxn) anyPaused(pubkeys [][]byte) bool {
 
 // checkKeystoreRequests checks the pending requests for keystores. Such a request must not be in a pool that bans keystores,
 // and must not reserve a free key that is paused.
-func (c *checker) checkKeystoreRequests() {
+func (c *invariantChecker) checkKeystoreRequests() {
 	for r := range c.view.Requests() {
 		if r.GetRemote() {
 			continue

@@ -28,7 +28,7 @@ func (r *replica) disclose(name string, n uint32) *Refusal {
 func TestPausedKeyIsNotAssignedInPlaceOfHealthyOnes(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.pauseFor(KeyTarget(keys[0]))
 	r.ok(remoteIn("", "remote", 1))
 	require.Equal(t, keys[1:2], r.keysOf("remote"))
@@ -51,7 +51,7 @@ func TestSuccessorLeavesAPausedKeyBehind(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
-			keys := r.stock(3)
+			keys := r.addFreeKeys(3)
 			r.ask("p", "1", 2)
 			r.ok(&fsmpb.Allocate{Pod: testPod("p", "2"), Keys: 2, SlashingProtection: true})
 			r.pauseFor(KeyTarget(keys[paused]))
@@ -75,7 +75,7 @@ func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
 	r := newReplica(t)
 	r.putPool("shared", sharedAt(1))
 	shared := r.payPools()[0]
-	held := r.stock(1)[0]
+	held := r.addFreeKeys(1)[0]
 	r.ok(remoteIn("", "remote", 1))
 	r.ranElsewhere(held, false)
 	r.ranElsewhere(shared, false)
@@ -85,7 +85,7 @@ func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
 	r.refused(KeyInUse, &fsmpb.MoveKeys{Pubkeys: [][]byte{shared}})
 	r.putPool("shared")
 	r.free("remote", nil, 0)
-	require.Equal(t, 2, r.keysIn(stateResting))
+	require.Equal(t, 2, r.keysIn(stateQuarantined))
 	r.ok(&fsmpb.Tick{ElapsedMs: 100})
 	require.Equal(t, 2, r.keysIn(stateFree))
 }
@@ -94,7 +94,7 @@ func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
 func TestUpgradeMarksPausedKeysAndWithholdsAssignedOnes(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
-	keys := r.stock(3)
+	keys := r.addFreeKeys(3)
 	r.ok(&fsmpb.ObserveActivity{Epoch: 100, Active: r.finding(keys[0])})
 	r.ask("p", "p", 1)
 	r.pauseFor(KeyTarget(keys[1]))
@@ -112,7 +112,7 @@ func TestUpgradeMarksPausedKeysAndWithholdsAssignedOnes(t *testing.T) {
 func TestRestorePausesAKeyWhoseCheckItInterrupts(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	key := r.stock(1)[0]
+	key := r.addFreeKeys(1)[0]
 	r.ranElsewhere(key, true)
 	require.Nil(t, r.restoreBackup("r", snapshot(t, r.View()), MaxStagePart).Refusal)
 	require.NoError(t, r.View().Check())
@@ -143,7 +143,7 @@ func TestRestorePausesAKeyThatWasUsedElsewhereAfterTheBackup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
-			key := r.stock(1)[0]
+			key := r.addFreeKeys(1)[0]
 			backup := snapshot(t, r.View())
 			c.since(r, key)
 			r.restoreAndBegin("r", backup)
@@ -164,7 +164,7 @@ func TestRestorePausesAnExportedKeyThatTheBackupLacks(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
 			withoutKey := snapshot(t, r.View())
-			key := r.stock(1)[0]
+			key := r.addFreeKeys(1)[0]
 			withKey := snapshot(t, r.View())
 			r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
 			if importAgain {
@@ -210,7 +210,7 @@ func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 func TestEndOfAQuarantineKeepsTheLaterProof(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, PoolLevel)
-	key := r.stock(1)[0]
+	key := r.addFreeKeys(1)[0]
 	r.ok(&fsmpb.ObserveActivity{Epoch: 100, Active: r.finding(key)})
 	r.ask("p", "1", 1)
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})

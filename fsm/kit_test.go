@@ -46,13 +46,13 @@ func newReplicaOf(t rapid.TB, clusterID string, level uint32) *replica {
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: clusterID})
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: level})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
-	r.ok(&fsmpb.InstallSeed{Sealed: under(1, "sealed"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"})
 	r.ok(&fsmpb.OpenAccount{Account: testAccount(1)})
 	return r
 }
 
-// under returns a ciphertext with this data key version.
-func under(term uint32, text string) []byte {
+// ciphertextUnder returns a ciphertext with this data key version.
+func ciphertextUnder(term uint32, text string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, term), text...)
 }
 
@@ -307,8 +307,8 @@ func (r *replica) pay() {
 	r.finish(keys...)
 }
 
-// stock fills the pool with n free keys and returns them in the order of creation.
-func (r *replica) stock(n uint32) [][]byte {
+// addFreeKeys adds n free keys and returns them in the order of creation.
+func (r *replica) addFreeKeys(n uint32) [][]byte {
 	r.t.Helper()
 	r.ask("stock", "s", n)
 	r.generate(uint64(r.View().Shortfall()))
@@ -339,7 +339,7 @@ func sumOf(b []byte) []byte {
 	return sum[:]
 }
 
-// sameResult compares answers of two machines.
+// sameResult compares answers of two state machines.
 func sameResult(t rapid.TB, want, got Result) {
 	t.Helper()
 	require.Equal(t, want.Refusal, got.Refusal)

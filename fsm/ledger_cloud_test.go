@@ -22,7 +22,7 @@ func TestAnyCloudSequence(t *testing.T) {
 
 func anyCloudSequence(t *rapid.T) *sequence {
 	s := &sequence{t: t, single: New(), many: []*StateMachine{New(), New(), New()}, ledger: newLedger(), term: 1}
-	s.state = look(s.single.View())
+	s.state = copyOfState(s.single.View())
 	s.run(begin(t)...)
 	if !oneIn(t, 4, "old level") {
 		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
@@ -115,8 +115,8 @@ func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after 
 		require.True(t, LiveChanges(after.Meta()))
 		require.Nil(t, cloud.GetKey())
 		require.Empty(t, cloud.GetPlan().GetPermissions())
-		require.Empty(t, gather(after.Certificates(project, name)))
-		require.Empty(t, gather(after.ClusterQuotas(project, name)))
+		require.Empty(t, collectRows(after.Certificates(project, name)))
+		require.Empty(t, collectRows(after.ClusterQuotas(project, name)))
 		require.Contains(t, []string{"Created", "Instantiated", "Terminated"}, stateText(cloud))
 	}
 }
@@ -130,8 +130,8 @@ func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 		}
 		for row := range after.OpenCertificates(k.GetProvider(), k.GetMetadata().GetName()) {
 			cloud := after.Cloud(row.GetProject(), row.GetCloud())
-			asked := a.GetKeepNamespace() && a.GetProject() == row.GetProject() && a.GetCloud() == row.GetCloud()
-			if row.GetRemoving() && (asked || cloud.GetKeepNamespace()) {
+			requested := a.GetKeepNamespace() && a.GetProject() == row.GetProject() && a.GetCloud() == row.GetCloud()
+			if row.GetRemoving() && (requested || cloud.GetKeepNamespace()) {
 				require.True(t, IsKept(k, cloud.GetNamespace(), row.GetGeneration()))
 			}
 		}
@@ -150,7 +150,7 @@ func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	failed := map[string]string{"Instantiating": "InstantiateFailed", "Terminating": "TerminateFailed", "Created": "refused"}
 	require.Equal(t, cmp.Or(failed[stateText(was)], stateText(was)), stateText(is))
 	require.Same(t, was.GetKey(), is.GetKey())
-	require.Equal(t, gather(before.Certificates(a.GetProject(), a.GetCloud())), gather(after.Certificates(a.GetProject(), a.GetCloud())))
+	require.Equal(t, collectRows(before.Certificates(a.GetProject(), a.GetCloud())), collectRows(after.Certificates(a.GetProject(), a.GetCloud())))
 }
 
 // checkUsers checks that a generation never returns or passes to another user, and that users have
@@ -286,7 +286,7 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	case "key":
 		g := generation - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		c := &fsmpb.InstallCloudKey{Project: project, Cloud: cloud, Generation: g, Key: testCloudKey(g)}
-		c.Key.Sealed = under(1, fmt.Sprint("key ", g, rapid.IntRange(0, 1).Draw(t, "leader")))
+		c.Key.Sealed = ciphertextUnder(1, fmt.Sprint("key ", g, rapid.IntRange(0, 1).Draw(t, "leader")))
 		if row != nil {
 			c.Requests = append(c.Requests, nextRequest(row))
 		}

@@ -25,16 +25,16 @@ type imported struct {
 }
 
 // A paid key that an operator has retired returns by an import: into quarantine, and without a
-// second deposit. Random sequences seldom get there by themselves.
+// second deposit. Random sequences seldom reach that state.
 func TestPaidKeyReturnsInAnySequence(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := &sequence{t: t, single: New(), many: []*StateMachine{New()}, ledger: newLedger(), term: 1}
-		s.state = look(s.single.View())
+		s.state = copyOfState(s.single.View())
 		s.run(begin(t)...)
-		s.stock()
+		s.addInitialKeys()
 		for _, key := range s.state.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_FINAL) {
-			sealed := under(1, "x")
+			sealed := ciphertextUnder(1, "x")
 			s.run(command(1, 1, &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredOperator, Force: true}))
 			s.run(command(1, 1, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: sealed}}}))
 			s.run(command(1, 1, drawStopped(t, s.state)))
@@ -126,9 +126,9 @@ func (l *ledger) checkImports(t rapid.TB, before, after *stateCopy) {
 		if old == nil || justAdopted {
 			require.Greater(t, k.GetFence(), before.meta.GetFence(), "a new key at an old fence")
 		}
-		resting := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
+		quarantined := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
 		waits := !known.confirmed || known.unchecked || l.clock < known.deadline
-		require.Equal(t, waits && l.retired[pubkey] == "", resting, "key %x is %v of %v", pubkey, k.GetState(), k.GetHolder())
+		require.Equal(t, waits && l.retired[pubkey] == "", quarantined, "key %x is %v of %v", pubkey, k.GetState(), k.GetHolder())
 	}
 }
 
@@ -139,7 +139,7 @@ func drawImport(t *rapid.T, w *stateCopy) proto.Message {
 	for range rapid.IntRange(0, 3).Draw(t, "n") {
 		index := rapid.SampledFrom([]uint64{0, next, next, next + 1, next + 2, 1 << 20, 1<<20 + 1, 1<<20 + 2}).Draw(t, "import")
 		k := &fsmpb.ImportedKey{
-			Pubkey: pubkey(index), Sealed: under(max(w.meta.GetSeal().GetCurrentVersion(), 1),
+			Pubkey: pubkey(index), Sealed: ciphertextUnder(max(w.meta.GetSeal().GetCurrentVersion(), 1),
 				rapid.SampledFrom([]string{"x", "y"}).Draw(t, "sealed")),
 		}
 		switch {

@@ -91,11 +91,11 @@ type formerHolders struct {
 }
 
 func (h *formerHolders) try(body proto.Message) bool {
-	before := look(h.r.View())
+	before := copyOfState(h.r.View())
 	refusal := h.r.do(body).Refusal
 	require.NoError(h.t, h.r.View().Check(), "after %v", body)
 	c := command(1, 1, body)
-	after := look(h.r.View())
+	after := copyOfState(h.r.View())
 	confirmsUnknownPod := refusal != nil && refusal.Code == NotFound && c.GetRelease() != nil
 	if refusal == nil || confirmsUnknownPod {
 		requireKeystoresFollowTheirPods(h.t, before, c, after)

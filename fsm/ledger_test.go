@@ -29,7 +29,7 @@ type stateCopy struct {
 	tokens      map[string]*fsmpb.Token
 }
 
-func look(v *View) *stateCopy {
+func copyOfState(v *View) *stateCopy {
 	w := &stateCopy{
 		digest: digest(v), bare: digestWithoutAudit(v), substance: auditedState(v), keys: map[string]*fsmpb.Key{},
 		requests:    map[string]*fsmpb.Request{},
@@ -123,25 +123,25 @@ func (w *stateCopy) isSetAside(k *fsmpb.Key) bool {
 // ledger follows the accepted commands with plain maps, and checks the state after each of
 // them.
 type ledger struct {
-	clock    uint64
-	pods     map[string]*holding     // pod name → what it holds
-	ended    map[string]bool         // pods whose allocation the last command ended with proof
-	deposits map[string]*paid        // public key → its deposit, once signed
-	nonces   map[string]string       // account and nonce → public key
-	last     map[string]string       // public key → last holder
-	rested   map[string]bool         // public keys with proof of termination of the last holder
-	waits    map[string]uint64       // public key → end of the wait after that proof, even if a successor took it earlier
-	births   map[string]uint64       // public key → derivation index
-	accounts map[string]*accountUse  // accounts that were ever stopped
-	spares   int                     // wanted spare keys
-	retired  map[string]string       // public key → the first reason
-	seen     map[string]string       // public key → status of the validator
-	imports  map[string]*imported    // public key → what is known of it since its import or adoption
-	next     uint64                  // next unused index of the seed
-	searches map[string]*searched    // contract → how far it was searched for deposits of the seed
-	latest   string                  // the contract that was searched last
-	final    *fsmpb.FinalBlock       // the block that every chain must have
-	tokens   map[string]*fsmpb.Token // ID → token that was created and not revoked
+	clock             uint64
+	pods              map[string]*holding     // pod name → what it holds
+	ended             map[string]bool         // pods whose allocation the last command ended with proof
+	deposits          map[string]*paid        // public key → its deposit, once signed
+	nonces            map[string]string       // account and nonce → public key
+	last              map[string]string       // public key → last holder
+	terminationProven map[string]bool         // public keys with proof of termination of the last holder
+	waits             map[string]uint64       // public key → end of the wait after that proof, even if a successor took it earlier
+	births            map[string]uint64       // public key → derivation index
+	accounts          map[string]*accountUse  // accounts that were ever stopped
+	spares            int                     // wanted spare keys
+	retired           map[string]string       // public key → the first reason
+	seen              map[string]string       // public key → status of the validator
+	imports           map[string]*imported    // public key → what is known of it since its import or adoption
+	next              uint64                  // next unused index of the seed
+	searches          map[string]*searched    // contract → how far it was searched for deposits of the seed
+	latest            string                  // the contract that was searched last
+	final             *fsmpb.FinalBlock       // the block that every chain must have
+	tokens            map[string]*fsmpb.Token // ID → token that was created and not revoked
 }
 
 type holding struct {
@@ -169,7 +169,7 @@ type paid struct {
 func newLedger() *ledger {
 	return &ledger{
 		pods: map[string]*holding{}, deposits: map[string]*paid{}, nonces: map[string]string{},
-		last: map[string]string{}, rested: map[string]bool{}, births: map[string]uint64{},
+		last: map[string]string{}, terminationProven: map[string]bool{}, births: map[string]uint64{},
 		accounts: map[string]*accountUse{}, waits: map[string]uint64{},
 		retired: map[string]string{}, seen: map[string]string{},
 		imports: map[string]*imported{}, searches: map[string]*searched{},
@@ -262,7 +262,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 			delete(l.pods, name)
 		}
 	}
-	l.follow(t, c, before, after)
+	l.trackPods(t, c, before, after)
 	for pubkey, k := range before.keys {
 		if name := k.GetHolder().FullName(); l.ended[name] && after.meta.GetFeatureLevel() >= PoolLevel {
 			l.waits[pubkey] = proven[name]
@@ -301,10 +301,10 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 		require.GreaterOrEqual(t, answer.Request.GetKeys(), n)
 	}
 	had := before.allocations[name]
-	asked := before.requests[name]
+	request := before.requests[name]
 	mine := had.GetPod().GetUid() == uid
 	enough := mine && len(had.GetKeys()) >= int(n)
-	joined := asked.GetPod().GetUid() == uid && asked.GetKeys() >= n
+	joined := request.GetPod().GetUid() == uid && request.GetKeys() >= n
 	grown := after.planned() - before.planned()
 	switch {
 	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= PoolLevel:
@@ -390,17 +390,17 @@ func (l *ledger) checkHolders(t rapid.TB, before, after *stateCopy) {
 		if was[pubkey] != "" {
 			name := before.keys[pubkey].GetHolder().FullName()
 			require.True(t, l.ended[name] || l.retired[pubkey] != "", "key %x left %s without proof", pubkey, was[pubkey])
-			l.rested[pubkey] = true
+			l.terminationProven[pubkey] = true
 		}
 		if is[pubkey] != "" {
 			require.Empty(t, l.retired[pubkey], "a retired key was handed out")
-			require.True(t, l.last[pubkey] == "" || l.rested[pubkey], "key %x went from %s to %s", pubkey, l.last[pubkey], is[pubkey])
+			require.True(t, l.last[pubkey] == "" || l.terminationProven[pubkey], "key %x went from %s to %s", pubkey, l.last[pubkey], is[pubkey])
 			require.Greater(t, k.GetFence(), before.keys[pubkey].GetFence(), "a new holder at an old fence")
 			if l.imports[pubkey] == nil {
 				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, after.deposits[pubkey].GetState(), "held without a stake")
 			}
 			l.last[pubkey] = is[pubkey]
-			l.rested[pubkey] = false
+			l.terminationProven[pubkey] = false
 		}
 	}
 	require.Len(t, after.keys, len(l.births), "a key was forgotten")

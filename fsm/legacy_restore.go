@@ -27,7 +27,7 @@ func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 // A key that the backup lacks can still appear later, through the search of the chain or another restore. Its pause takes
 // effect then. That also covers exported keys, which [restoreTxn.keepExports] can retire only if the backup has them.
 func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
-	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
 		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
 		stopped := was.GetProof() != nil && !WaitsForChain(was)
@@ -45,7 +45,7 @@ func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 // state (old) lists as exported.
 func (w restoreTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
-	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 		if was.GetRetiredReason() != RetiredExported {
 			continue
 		}
@@ -53,7 +53,7 @@ func (w restoreTxn) keepExports(old *entryTxn) {
 			w.keys().retireExported(g, k, was.GetRetiredDetail())
 		}
 	}
-	w.keys().dropRetired(g)
+	w.keys().detachRetiredKeys(g)
 }
 
 // confirmWithoutBarrier ends a restore by writing its wait into every key and allocation.
@@ -69,7 +69,7 @@ func (w restoreTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64
 			w.putKey(k)
 		}
 	}
-	w.endRestored(c, func(k *fsmpb.Key) {
+	w.endRestoreQuarantine(c, func(k *fsmpb.Key) {
 		k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
 		if w.follows(restoresDelayKeystores) && w.signedInSharedPool(k) {
 			w.resumeShared(k)
@@ -81,7 +81,7 @@ func (w restoreTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64
 // restartWaits restarts the quarantine of the pods that were released while the restore was unconfirmed. Their proof covers only
 // the pod in the backup. Another pod may have received the keys later, and may have signed until the confirmation.
 func (w restoreTxn) restartWaits(waitMS uint64) {
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetProof() == nil {
 			continue
 		}
@@ -97,7 +97,7 @@ func (w restoreTxn) restartWaits(waitMS uint64) {
 // withholdRestoredKeystores makes the pods of the backup wait before they get their keystores again. Another pod may have signed
 // with those keys until the confirmation, and only that pod's own slashing protection knows what it signed.
 func (w restoreTxn) withholdRestoredKeystores(waitMS uint64) {
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetRemote() {
 			continue
 		}

@@ -20,7 +20,7 @@ import (
 //     that this version cannot read is an error, because skipping it would make the node differ
 //     from the others.
 //   - A command other than BeginSession reaches its handler only if its session is the current one,
-//     and equals the entry's term ([entryTxn.admit]). So a former leader's late command is refused.
+//     and equals the entry's term ([entryTxn.checkPreconditions]). So a former leader's late command is refused.
 
 // CommandVersion is the newest version of the command format that this program applies.
 const CommandVersion = 2
@@ -161,16 +161,16 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 		return Result{Refusal: refuseCommandEmpty()}
 	}
 	if c.GetBeginSession() == nil {
-		if refusal := w.admit(c, row); refusal != nil {
+		if refusal := w.checkPreconditions(c, row); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 	}
 	return row.handle(w, body)
 }
 
-// admit refuses a command that belongs to another leadership session, that may not run during an
+// checkPreconditions refuses a command that belongs to another leadership session, that may not run during an
 // unconfirmed restore, or that needs a higher feature level.
-func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
+func (w *entryTxn) checkPreconditions(c *fsmpb.Command, row commandRow) *Refusal {
 	switch {
 	case c.GetSession() != w.term || w.meta.GetSession() != w.term:
 		return refuseSessionEnded(c.GetSession(), w.meta.GetSession())

@@ -98,12 +98,12 @@ func TestSecretsAreInstalledOnce(t *testing.T) {
 	r.refused(KeyringExists, &fsmpb.InstallKeyring{Sealed: []byte("k2")})
 	r.refused(Invalid, &fsmpb.InstallSeed{Fingerprint: "f"})
 	r.refused(Invalid, &fsmpb.InstallSeed{Sealed: []byte("s")})
-	r.ok(&fsmpb.InstallSeed{Sealed: under(1, "s"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "s"), Fingerprint: "f"})
 	before := digest(r.View())
-	r.ok(&fsmpb.InstallSeed{Sealed: under(1, "sealed anew"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed anew"), Fingerprint: "f"})
 	require.Equal(t, before, digest(r.View()))
-	r.refused(SeedExists, &fsmpb.InstallSeed{Sealed: under(1, "s"), Fingerprint: "g"})
-	require.Equal(t, under(1, "s"), r.View().Secret(SecretSeed).GetSealed())
+	r.refused(SeedExists, &fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "s"), Fingerprint: "g"})
+	require.Equal(t, ciphertextUnder(1, "s"), r.View().Secret(SecretSeed).GetSealed())
 	require.Equal(t, []byte("k"), r.View().Secret(SecretKeyring).GetSealed())
 }
 
@@ -149,10 +149,10 @@ func TestNothingHasAnEmptyName(t *testing.T) {
 	require.Nil(t, v.Account(0, nil))
 }
 
-func TestViewsAreReadWhileTheMachineGoesOn(t *testing.T) {
+func TestViewsAreReadWhileEntriesAreApplied(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(3)
+	r.addFreeKeys(3)
 	view := r.View()
 	want := view.Hash()
 	var readers sync.WaitGroup

@@ -63,5 +63,5 @@ func plural(n int, word string) string {
 	return strconv.Itoa(n) + " " + word + "s"
 }
 
-// size returns the length of a list of keys as a uint32.
-func size[T any](s []T) uint32 { return uint32(len(s)) } //nolint:gosec // bounded by MaxKeysPerPod
+// count32 returns the length of a list of keys as a uint32.
+func count32[T any](s []T) uint32 { return uint32(len(s)) } //nolint:gosec // bounded by MaxKeysPerPod

@@ -38,8 +38,8 @@ const (
 	// deposit terms (withdrawal credentials, amount and payer).
 	termsBits = 16
 	maxTerms  = 1<<termsBits - 1
-	// unplaced is the pool ID of [NoPool].
-	unplaced = 1<<termsBits - 1
+	// unplacedPoolID is the pool ID of [NoPool].
+	unplacedPoolID = 1<<termsBits - 1
 )
 
 const (
@@ -60,8 +60,8 @@ const (
 
 func poolTable() *memdb.TableSchema {
 	id := func(p *fsmpb.Pool) []byte { return poolKey(p.GetId()) }
-	return table(tablePools, id, partial(indexName, nil, func(p *fsmpb.Pool) []byte { return []byte(p.GetName() + "\x00") }),
-		partial(indexShortOfKeys, func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }, id))
+	return newTable(tablePools, id, partialIndex(indexName, nil, func(p *fsmpb.Pool) []byte { return []byte(p.GetName() + "\x00") }),
+		partialIndex(indexShortOfKeys, func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }, id))
 }
 
 // poolKey returns the prefix that the rows of a pool have in an index.
@@ -86,17 +86,17 @@ func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrig
 //
 // Even a retired key needs a pool, because a pool's key limit counts all keys that the pool has ever had. If the key were left
 // out, the pool would have room for one more, and the cluster would pay to replace a validator that has exited.
-func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
+func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplacedPoolID }
 
-func hasPools(txn *memdb.Txn) bool { return lowest[*fsmpb.Pool](txn, tablePools, indexID) != nil }
+func hasPools(txn *memdb.Txn) bool { return lowestRow[*fsmpb.Pool](txn, tablePools, indexID) != nil }
 
 func poolByID(txn *memdb.Txn, id uint32) *fsmpb.Pool {
-	return first[*fsmpb.Pool](txn, tablePools, poolKey(id))
+	return rowByID[*fsmpb.Pool](txn, tablePools, poolKey(id))
 }
 
 // poolByName returns the pool with the name even if it is deleted, or nil if it never existed.
 func poolByName(txn *memdb.Txn, name string) *fsmpb.Pool {
-	return firstWith[*fsmpb.Pool](txn, tablePools, indexName, []byte(name+"\x00"))
+	return firstWithPrefix[*fsmpb.Pool](txn, tablePools, indexName, []byte(name+"\x00"))
 }
 
 // Pool returns a named pool, or nil if there is none.
@@ -128,7 +128,7 @@ func (v *View) PoolByID(id uint32) *fsmpb.Pool {
 
 // PoolName returns the name for an ID.
 func (v *View) PoolName(id uint32) string {
-	if id == unplaced {
+	if id == unplacedPoolID {
 		return NoPool
 	}
 	return cmp.Or(v.PoolByID(id).GetName(), DefaultPool)
@@ -139,7 +139,7 @@ func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 
 // UnplacedKeys iterates over the keys that are waiting for an admin to choose their pool (see [IsUnplaced]).
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)...)
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)...)
 }
 
 // requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for the default pool.
@@ -170,7 +170,7 @@ func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
 	}
-	if firstWith[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)) != nil {
+	if firstWithPrefix[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)) != nil {
 		return -math.MaxInt
 	}
 	return allowedDeposits(poolByID(txn, pool))
@@ -205,7 +205,7 @@ func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 		return refusal
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(filterByUID(p.GetUid(), w.allocation(p)).GetKeys()):
+	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > count32(filterByUID(p.GetUid(), w.allocation(p)).GetKeys()):
 		return refusePoolShared(pool.GetName())
 	case !c.remote:
 		return refuseKeystoresOf(pool)

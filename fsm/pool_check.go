@@ -4,7 +4,7 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // checkPools checks three things. Pods have only keys from their own pool. Each deposit has the withdrawal credentials and
 // amount that are recorded for its key. The cluster never pays for a key whose deposit data it gave to another party.
-func (c *checker) checkPools() {
+func (c *invariantChecker) checkPools() {
 	txn := c.view.txn
 	have := map[uint32]uint64{}
 	for k := range c.view.Keys(nil) {
@@ -34,7 +34,7 @@ func (c *checker) checkPools() {
 		c.checkOffered(k)
 		c.checkShared(k, p)
 	}
-	for p := range lowerBound[*fsmpb.Pool](txn, tablePools, nil) {
+	for p := range rowsFrom[*fsmpb.Pool](txn, tablePools, nil) {
 		if have[p.GetId()] > p.GetCounted() {
 			c.failf("pool %s has %d keys, and counts %d", p.GetName(), have[p.GetId()], p.GetCounted())
 		}
@@ -44,7 +44,7 @@ func (c *checker) checkPools() {
 // isWithOtherPool reports whether a key and its holder's allocation are in different pools, which violates an invariant. Pods
 // with keystores are exempt once the cluster has been restored, because a restore can move a key to another pool while a pod
 // still has its keystore.
-func (c *checker) isWithOtherPool(k *fsmpb.Key) bool {
+func (c *invariantChecker) isWithOtherPool(k *fsmpb.Key) bool {
 	h := k.GetHolder()
 	if h == nil {
 		return false

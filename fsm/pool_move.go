@@ -32,8 +32,8 @@ func (w poolTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refu
 	seen := make(map[string]bool)
 	for _, pubkey := range c.GetPubkeys() {
 		k := w.key(pubkey)
-		alreadyThere := k != nil && PoolID(k) == pool.GetId()
-		if alreadyThere || seen[string(pubkey)] {
+		alreadyInPool := k != nil && PoolID(k) == pool.GetId()
+		if alreadyInPool || seen[string(pubkey)] {
 			continue
 		}
 		if refusal := cmp.Or(w.checkMove(k, pubkey), w.checkNewPool(k, pool)); refusal != nil {
@@ -63,7 +63,7 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	effects := MoveEffects{Losses: map[string]int{}, Shared: map[string]int{}, Unpaused: map[string]int{}}
 	follows := make(map[string]bool)
 	for _, p := range holdersOf(keys) {
-		follows[p.FullName()] = w.pools().followsKeys(w.allocation(p), moving, pool)
+		follows[p.FullName()] = w.pools().movesWithKeys(w.allocation(p), moving, pool)
 	}
 	for _, k := range keys {
 		if h := k.GetHolder(); h != nil && !follows[h.FullName()] {
@@ -80,7 +80,7 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 }
 
 // move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
-// the new pool too. It does so if both mayFollow and followsKeys allow it.
+// the new pool too. It does so if both mayFollow and movesWithKeys allow it.
 //
 // Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation until the pod is proven to
 // have stopped. This case arises only during a restore.
@@ -103,22 +103,22 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 		a := copyAllocation(w.allocation(p))
 		switch {
 		case !a.GetRemote():
-		case mayFollow(p) && w.followsKeys(a, moving, pool):
+		case mayFollow(p) && w.movesWithKeys(a, moving, pool):
 			a.Pool = pool.GetId()
 			a.Fence = w.nextFence()
 			a.SinceWallMs = w.cmd.GetWallMs()
 			mustInsert(w.txn, tableAllocations, a)
 		default:
-			freed = append(freed, w.takeBack(a, moving)...)
+			freed = append(freed, w.takeKeysFromPod(a, moving)...)
 		}
 	}
 	w.keys().free(freed)
 	w.keys().endQuarantinesWithoutPod()
 }
 
-// followsKeys reports whether a pod changes its pool together with its keys. That happens if all of the pod's keys move, the
+// movesWithKeys reports whether a pod changes its pool together with its keys. That happens if all of the pod's keys move, the
 // new pool allows the pod's namespace, and the pod has not joined a shared pool.
-func (w poolTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
+func (w poolTxn) movesWithKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
 	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
 	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
 	return !someStay && allowed && w.view().PoolPod(a.GetPod()) == nil
@@ -170,7 +170,7 @@ func (w poolTxn) poolsThatCount(k *fsmpb.Key) []uint32 {
 }
 
 func (w poolTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
-	return first[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
+	return rowByID[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
 }
 
 // checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also refuses to move a key that
@@ -185,7 +185,7 @@ func (w poolTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 		return refuseMoveAllowsKeystores(hexName(k.GetPubkey()), from.GetName(), name)
 	}
 	// The deposit data of a retired key is still valid, and a deposit brings the key back.
-	stillPayable := w.follows(depositDataPaysThePool) && awaitsDeposit(k) && !paysOwner(w.view().TermsOf(k).GetCredentials(), pool)
+	stillPayable := w.follows(depositDataPaysThePool) && awaitsDeposit(k) && !hasPoolCredentials(w.view().TermsOf(k).GetCredentials(), pool)
 	if stillPayable || w.view().OfferDiffers(k, pool) {
 		return refuseOfferedToOther(hexName(k.GetPubkey()), w.view().TermsOf(k).GetCredentials(), name)
 	}
@@ -221,9 +221,9 @@ func (w poolTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// takeBack removes keys from the allocation of a pod that uses the remote signer. The caller must pass the returned keys to
+// takeKeysFromPod removes keys from the allocation of a pod that uses the remote signer. The caller must pass the returned keys to
 // [keyTxn.free].
-func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
+func (w poolTxn) takeKeysFromPod(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
 	for _, pubkey := range a.GetKeys() {
 		if removed[string(pubkey)] {
 			k := copyKey(w.key(pubkey))
@@ -234,7 +234,7 @@ func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []
 			keys = append(keys, k)
 		}
 	}
-	w.keys().dropHeld(a.GetPod(), removed)
+	w.keys().removeFromAllocation(a.GetPod(), removed)
 	w.keys().recordRemoval(auditaction.AllocationFree, a, removed)
 	return keys
 }
@@ -243,8 +243,8 @@ func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []
 // pod's pending request.
 func (w poolTxn) shrink(c keyRequest) *Refusal {
 	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
-	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || size(a.GetKeys()) <= c.GetKeys() {
-		w.lowerRequest(c, size(a.GetKeys()))
+	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || count32(a.GetKeys()) <= c.GetKeys() {
+		w.lowerRequest(c, count32(a.GetKeys()))
 		return nil
 	}
 	removed := make(map[string]bool)
@@ -259,9 +259,9 @@ func (w poolTxn) shrink(c keyRequest) *Refusal {
 		removed[string(pubkey)] = true
 	}
 	if r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); r != nil {
-		w.keys().withdraw(r)
+		w.keys().withdrawRequest(r)
 	}
-	w.keys().free(w.takeBack(a, removed))
+	w.keys().free(w.takeKeysFromPod(a, removed))
 	return nil
 }
 
@@ -271,14 +271,14 @@ func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
 	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
 	case r.GetKeys() <= c.GetKeys():
 	case has == c.GetKeys():
-		w.keys().withdraw(r)
+		w.keys().withdrawRequest(r)
 	default:
 		r = copyRequest(r)
 		r.Want = c.GetKeys() - has
 		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
 		w.keys().markPoolChanged(r.GetPool())
-		w.keys().trim(r)
+		w.keys().trimReservations(r)
 		w.record(auditaction.AllocationRequest, c.GetPod().FullName(),
 			plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
 		w.keys().grantIfReady(w.request(c.GetPod()))

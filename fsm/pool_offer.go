@@ -69,10 +69,10 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 // credentials than the pool. The stake would then go to someone other than the pool's owner. Pass a nil pool for
 // [DefaultPool].
 func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
-	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !paysOwner(v.TermsOf(k).GetCredentials(), pool)
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !hasPoolCredentials(v.TermsOf(k).GetCredentials(), pool)
 }
 
-func paysOwner(credentials []byte, pool *fsmpb.Pool) bool {
+func hasPoolCredentials(credentials []byte, pool *fsmpb.Pool) bool {
 	return bytes.Equal(credentials, CredentialsOf(pool.GetSettings()))
 }
 
@@ -93,30 +93,30 @@ func (v *View) UnpaidOffers(pool uint32) int {
 
 // HasOffer reports whether the pool has an offer with this ID. An offer is a batch of keys whose deposits another party pays.
 func (v *View) HasOffer(pool uint32, id string) bool {
-	return first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
+	return rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
 }
 
 // OfferStart returns the first seed index of a batch of keys that another party pays for. For a batch that does not exist
 // yet, it returns the next unused index.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
-	return cmp.Or(first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
+	return cmp.Or(rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
 }
 
 func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
 
-// changeOffers returns w.meta.Offers for the caller to change. It first replaces that message with a copy, because earlier
+// mutableOffers returns w.meta.Offers for the caller to change. It first replaces that message with a copy, because earlier
 // views of the state share the original.
-func (w poolTxn) changeOffers() *fsmpb.Offers {
+func (w poolTxn) mutableOffers() *fsmpb.Offers {
 	o := &fsmpb.Offers{}
 	proto.Merge(o, w.meta.GetOffers())
 	w.meta.Offers = o
 	return o
 }
 
-// useOffered marks seed indexes as used, from [FirstOfferedIndex] up to and including index.
-func (w poolTxn) useOffered(index uint64) {
+// markOfferedIndexesUsed marks seed indexes as used, from [FirstOfferedIndex] up to and including index.
+func (w poolTxn) markOfferedIndexesUsed(index uint64) {
 	if index >= nextOffer(w.meta) {
-		w.changeOffers().Used = index + 1 - FirstOfferedIndex
+		w.mutableOffers().Used = index + 1 - FirstOfferedIndex
 	}
 }
 
@@ -127,7 +127,7 @@ func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	o := first[*fsmpb.Offer](w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
+	o := rowByID[*fsmpb.Offer](w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
 	if refusal := w.checkOffer(c, pool, o); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -145,7 +145,7 @@ func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 		}
 		o = &fsmpb.Offer{Pool: pool.GetId(), Id: c.GetId(), FirstIndex: c.GetFirstIndex(), Count: c.GetCount(), Terms: terms}
 		mustInsert(w.txn, tableOffers, o)
-		w.useOffered(o.GetFirstIndex() + uint64(o.GetCount()) - 1)
+		w.markOfferedIndexesUsed(o.GetFirstIndex() + uint64(o.GetCount()) - 1)
 	}
 	for i, pubkey := range c.GetPubkeys() {
 		if w.key(pubkey) == nil {
@@ -192,7 +192,7 @@ func (w poolTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
 		Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_OFFERED, Ordinal: w.nextOrdinal(), Index: index, Origin: pool<<termsBits | terms,
 	})
 	w.addToPoolCount(pool, 1)
-	w.useOffered(index)
+	w.markOfferedIndexesUsed(index)
 }
 
 func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
@@ -238,7 +238,7 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		}
 	}
 	if c.GetComplete() {
-		o := w.changeOffers()
+		o := w.mutableOffers()
 		o.Unknown = false
 		o.Confirmed = true
 		w.record(auditaction.KeysRegistered, pool.GetName(),
@@ -267,7 +267,7 @@ func (w poolTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 		}
 	}
 	if c.GetSearchedTo() > 0 {
-		o := w.changeOffers()
+		o := w.mutableOffers()
 		o.SearchedTo = c.GetSearchedTo()
 		o.SearchDone = c.GetSearchDone()
 	}
@@ -285,10 +285,10 @@ func (w poolTxn) adoptOffered(f *fsmpb.FoundKey) {
 		return
 	}
 	k := copyKey(w.key(f.GetPubkey()))
-	setPool(k, unplaced)
+	setPool(k, unplacedPoolID)
 	w.putKey(k)
-	w.useOffered(f.GetIndex())
-	w.changeOffers().Unknown = true
+	w.markOfferedIndexesUsed(f.GetIndex())
+	w.mutableOffers().Unknown = true
 }
 
 // acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to [keyTxn.free].
@@ -340,9 +340,9 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	t := termsOf(w.txn, k.GetOrigin())
 	pool := w.view().PoolByID(PoolID(k))
 	unsearchable := w.keys().firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
-	searchedInVain := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
+	depositNotFound := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
-		(unsearchable || searchedInVain)
+		(unsearchable || depositNotFound)
 	switch disputed := w.restores().refuseDisputedOwner(k, c.GetCredentials()); {
 	case k == nil:
 		return Result{Refusal: refuseKeyUnknown(hexName(c.GetPubkey()))}
@@ -354,7 +354,7 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 		return Result{Refusal: refuseCredentialsDiffer(hexName(c.GetPubkey()), t.GetCredentials(), c.GetCredentials())}
 	case w.follows(poolsKeepTheirPromises) && w.view().OfferDiffers(k, pool):
 		return Result{Refusal: refuseOfferedToOther(hexName(c.GetPubkey()), t.GetCredentials(), w.view().PoolOf(k))}
-	case w.follows(depositDataPaysThePool) && pool != nil && !paysOwner(c.GetCredentials(), pool):
+	case w.follows(depositDataPaysThePool) && pool != nil && !hasPoolCredentials(c.GetCredentials(), pool):
 		return Result{Refusal: refuseImportedPaysOther(hexName(c.GetPubkey()), c.GetCredentials(), pool.GetName())}
 	case t == nil:
 		terms, refusal := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
@@ -370,11 +370,11 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	return Result{}
 }
 
-func (c *checker) checkOffered(k *fsmpb.Key) {
+func (c *invariantChecker) checkOffered(k *fsmpb.Key) {
 	offered := k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
 	invalidOffer := offered && (!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || k.GetAdopted() != nil || k.GetReservedBy() != "")
-	indexNotHandedOut := IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex())
-	if invalidOffer || indexNotHandedOut {
+	indexNeverOffered := IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex())
+	if invalidOffer || indexNeverOffered {
 		c.failf("key %x is %v at index %d, the next offered one is %d", k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))
 	}
 }

@@ -115,7 +115,7 @@ func TestDepositBringsBackARetiredKeyAndItsPool(t *testing.T) {
 		require.Nil(t, r.View().Pool("x"))
 		require.Len(t, slices.Collect(r.View().AwaitedKeys()), 1)
 		r.payOffers(8, ownersCredentials, 0)
-		r.requireKeys("x", stateResting, offered(0))
+		r.requireKeys("x", stateQuarantined, offered(0))
 		r.confirm(offered(0), 0)
 		require.NotNil(t, r.ok(inPool("x", "p", 1)).(Allocated).Allocation)
 	}
@@ -132,13 +132,13 @@ func TestRestoreKeepsOffers(t *testing.T) {
 	require.Equal(t, RetiredForeign, r.View().Key(offered(0)).GetRetiredReason(), "its deposit data must not be written again")
 	r.requireKeys("y", stateOffered, offered(4))
 	r.payOffers(5, ownersCredentials, 1)
-	r.requireKeys("x", stateResting, offered(1))
+	r.requireKeys("x", stateQuarantined, offered(1))
 	r.settled(5)
 	r.confirmRestored(0)
 	r.payOffers(7, ownersCredentials, 2)
 	r.payOffers(8, ownersCredentials, 3)
 	r.requireKeys("x", stateFree, offered(1), offered(3))
-	r.requireKeys("x", stateResting, offered(2)) // the lost history may have given it to a pod
+	r.requireKeys("x", stateQuarantined, offered(2)) // the lost history may have given it to a pod
 	r.refused(OffersUnknown, offerOf("third", 5, 1))
 	r.ok(&fsmpb.RegisterOffers{Pool: "x", Complete: true})
 	r.ok(offerOf("third", 5, 1))
@@ -151,7 +151,7 @@ func TestUsedSeedOffersOnlyBeyondEarlierFiles(t *testing.T) {
 	r.payOffers(3, ownersCredentials, 0)
 	r.ok(&fsmpb.AdoptMoreKeys{Found: paidOffers(3, hash32(6), 1)})
 	r.confirm(offered(0), 0)
-	r.requireKeys(NoPool, stateResting, offered(0), offered(1))
+	r.requireKeys(NoPool, stateQuarantined, offered(0), offered(1))
 	r.generate(1)
 	r.putPool("x", external)
 	r.refused(OffersUnknown, offerOf("new", 2, 1))

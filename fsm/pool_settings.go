@@ -105,13 +105,13 @@ func (w poolTxn) deletePool(c *fsmpb.DeletePool) Result {
 		return Result{Refusal: cmp.Or(refusal, refusePoolInvalid(truncate(c.GetName())))}
 	}
 	keys := 0
-	pods := countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()))
-	for k := range lowerBound[*fsmpb.Key](w.txn, tableKeys, nil) {
+	pods := countWithPrefix(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()))
+	for k := range rowsFrom[*fsmpb.Key](w.txn, tableKeys, nil) {
 		if PoolID(k) == p.GetId() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 			keys++
 		}
 	}
-	for r := range lowerBound[*fsmpb.Request](w.txn, tableRequests, nil) {
+	for r := range rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil) {
 		if r.GetPool() == p.GetId() {
 			pods++
 		}

@@ -23,18 +23,18 @@ const LostRace = Code(signerreason.LostRace)
 const tablePoolPods = "pool_pods"
 
 func poolPodTable() *memdb.TableSchema {
-	return table(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
-		partial(indexName, nil, func(m *fsmpb.PoolPod) []byte {
+	return newTable(tablePoolPods, func(m *fsmpb.PoolPod) []byte { return poolPodKey(m.GetPod()) },
+		partialIndex(indexName, nil, func(m *fsmpb.PoolPod) []byte {
 			return []byte(m.GetPod().FullName() + "\x00" + m.GetPod().GetUid() + "\x00")
 		}),
-		partial(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
+		partialIndex(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
 }
 
 func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
 
 // PoolPod returns the pod's record in its shared pool, or nil if the pod has joined none.
 func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
-	return first[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
+	return rowByID[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
 }
 
 // PoolsOfPod returns the names of the pools that pods with this name use. A pod uses a pool if it holds or requests keys
@@ -95,18 +95,18 @@ func (v *View) WatchPoolPods() Changes { return v.watch(tablePoolPods) }
 // setPoolPod records that a pod joins or leaves a shared pool, or changes its state. If the pool stops being shared, a pod
 // that has joined stays in it and can sign until it leaves.
 func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
-	asked := c.GetPod()
+	requested := c.GetPod()
 	pool, refusal := w.requirePool(c.GetPool())
-	refusal = cmp.Or(refusal, checkPod(asked.GetPod()))
+	refusal = cmp.Or(refusal, checkPod(requested.GetPod()))
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	old := first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
-	p := asked.GetPod()
+	old := rowByID[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(requested.GetPod()))
+	p := requested.GetPod()
 	switch {
 	case old != nil && old.GetPool() != pool.GetId():
 		return Result{Refusal: refusePoolDiffers(p.FullName(), w.view().PoolName(old.GetPool()))}
-	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
+	case !isKnownState(fsmpb.PoolPod_State_name, int32(requested.GetState())):
 		if old != nil {
 			mustDelete(w.txn, tablePoolPods, old)
 			w.record(auditaction.PoolLeave, p.FullName(), pool.GetName()+", UID "+p.GetUid())
@@ -115,7 +115,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	case old == nil:
 		// Only a ready pod can join. Otherwise a delayed report that a pod has gone silent could add the pod again after it
 		// has left.
-		if refusal := w.checkJoin(p, pool); refusal != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
+		if refusal := w.checkJoin(p, pool); refusal != nil || requested.GetState() != fsmpb.PoolPod_STATE_READY {
 			return Result{Refusal: refusal}
 		}
 		if refusal := w.view().RefuseTakenName(p); refusal != nil && w.follows(podNamesAreExclusive) {
@@ -123,7 +123,7 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		}
 	}
 	m := &fsmpb.PoolPod{
-		Pool: pool.GetId(), Pod: p, State: asked.GetState(), Node: truncate(asked.GetNode()), MaxKeys: asked.GetMaxKeys(),
+		Pool: pool.GetId(), Pod: p, State: requested.GetState(), Node: truncate(requested.GetNode()), MaxKeys: requested.GetMaxKeys(),
 		SinceWallMs: w.cmd.GetWallMs(),
 	}
 	if old != nil {
@@ -134,8 +134,8 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		m.SinceWallMs = old.GetSinceWallMs()
 	}
 	if w.follows(poolPodsHaveGroups) {
-		m.Work = asked.GetWork()
-		m.Group = truncate(asked.GetGroup())
+		m.Work = requested.GetWork()
+		m.Group = truncate(requested.GetGroup())
 	}
 	if proto.Equal(old, m) {
 		return Result{}
@@ -182,7 +182,7 @@ func (w poolTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 		return refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId())) >= MaxPoolPods:
+	case countWithPrefix(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId())) >= MaxPoolPods:
 		return refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)
 	}
 	return cmp.Or(w.signing().checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
@@ -205,7 +205,7 @@ func (w poolTxn) updateSharedKeys(pool uint32) {
 		from = indexSharedOrUnplaced
 		state = fsmpb.KeyState_KEY_STATE_FREE
 	}
-	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
+	for _, k := range collectRows(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
 		w.signing().beginCustody(k, true)
 		k = copyKey(k)
 		k.State = state
@@ -222,16 +222,16 @@ func (w poolTxn) updateSharedKeys(pool uint32) {
 
 // planShared plans deposits until a shared pool has its configured number of keys, and drops unsigned deposits beyond that number.
 func (w poolTxn) planShared(pool uint32) {
-	lacks := func() int { return lackingShared(poolByID(w.txn, pool)) }
+	shortfall := func() int { return sharedKeyShortfall(poolByID(w.txn, pool)) }
 	var planned []*fsmpb.Deposit
-	if lacks() < 0 {
+	if shortfall() < 0 {
 		_, planned = unreservedDeposits(w.txn, pool)
 	}
-	for ; len(planned) > 0 && lacks() < 0; planned = planned[:len(planned)-1] {
-		w.keys().dropPlanned(planned[len(planned)-1])
+	for ; len(planned) > 0 && shortfall() < 0; planned = planned[:len(planned)-1] {
+		w.keys().dropPlannedDeposit(planned[len(planned)-1])
 	}
-	for lacks() > 0 && remainingDeposits(w.txn, pool) > 0 {
-		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
+	for shortfall() > 0 && remainingDeposits(w.txn, pool) > 0 {
+		k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -239,14 +239,14 @@ func (w poolTxn) planShared(pool uint32) {
 	}
 }
 
-func lackingShared(p *fsmpb.Pool) int {
+func sharedKeyShortfall(p *fsmpb.Pool) int {
 	return int(p.GetSettings().GetSharedKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
 }
 
 // signsInPool reports whether a pod may sign with a key because it has joined the key's pool. The key need not be assigned to
 // this particular pod, because the key's signing history prevents conflicts between pods.
 func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
-	if PoolID(k) == 0 || first[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
+	if PoolID(k) == 0 || rowByID[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
 		return false
 	}
 	switch h := k.GetHolder(); k.GetState() {
@@ -254,9 +254,9 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 		return true
 	case fsmpb.KeyState_KEY_STATE_FREE:
 		// The pool is no longer shared, but its pods keep signing with the keys that have a signing history.
-		return first[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
+		return rowByID[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
 	case fsmpb.KeyState_KEY_STATE_HELD:
-		return first[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
+		return rowByID[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
 	default:
 		return false
 	}
@@ -268,18 +268,18 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	if refusal == nil || refusal.Code != Slashable {
 		return refusal
 	}
-	pool := PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
+	pool := PoolID(rowByID[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
 	a := r.GetAttestation()
 	sameSlot := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot()
 	sameTarget := a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
 	sameDuty := sameSlot || sameTarget
-	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
+	if sameDuty && pool != 0 && firstWithPrefix[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
 		return refuseLostRace(h.GetPubkey())
 	}
 	return refusal
 }
 
-func (c *checker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {
+func (c *invariantChecker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {
 	shared := p.GetSettings().GetCopies() > 0
 	wronglyShared := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && (!shared || c.view.SigningHistory(k.GetPubkey()) == nil ||
 		k.GetProofFence() != k.GetFence() || k.GetReservedBy() != "")

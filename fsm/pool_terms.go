@@ -10,7 +10,7 @@ import (
 )
 
 func termsTable() *memdb.TableSchema {
-	return table(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) }, partial(indexName, nil, termsKey))
+	return newTable(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) }, partialIndex(indexName, nil, termsKey))
 }
 
 func termsKey(t *fsmpb.DepositTerms) []byte {
@@ -22,7 +22,7 @@ func termsKey(t *fsmpb.DepositTerms) []byte {
 func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
 
 func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
-	return first[*fsmpb.DepositTerms](txn, tableTerms, poolKey(origin&maxTerms))
+	return rowByID[*fsmpb.DepositTerms](txn, tableTerms, poolKey(origin&maxTerms))
 }
 
 // CredentialsOf returns the withdrawal credentials of a pool's new keys.
@@ -37,7 +37,7 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 // correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed. The others keep theirs, even
 // if all their transactions were lost: a signed deposit may be public, and anyone can pay it (deposit_canceled.go).
 func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
-	for _, d := range gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
+	for _, d := range collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
 		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
 			k = copyKey(k)
 			k.Origin = originIn(p)
@@ -66,7 +66,7 @@ func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 // checks.
 func (w poolTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
-	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
+	if known := firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
 		return known.GetId(), nil
 	}
 	if refusal := w.checkTermsLimit(1); refusal != nil {
@@ -89,7 +89,7 @@ const maxTermsOfPool = 1000
 func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
-	counts := w.follows(termsOfPoolsAreLimited) && pool != nil && firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
+	counts := w.follows(termsOfPoolsAreLimited) && pool != nil && firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
 	if counts && pool.GetAddedTerms() >= maxTermsOfPool {
 		return 0, refuseTooManyPoolTerms(pool.GetName(), maxTermsOfPool)
 	}

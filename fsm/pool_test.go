@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	stateFree    = fsmpb.KeyState_KEY_STATE_FREE
-	stateHeld    = fsmpb.KeyState_KEY_STATE_HELD
-	stateResting = fsmpb.KeyState_KEY_STATE_RESTING
-	stateOffered = fsmpb.KeyState_KEY_STATE_OFFERED
-	stateShared  = fsmpb.KeyState_KEY_STATE_SHARED
+	stateFree        = fsmpb.KeyState_KEY_STATE_FREE
+	stateHeld        = fsmpb.KeyState_KEY_STATE_HELD
+	stateQuarantined = fsmpb.KeyState_KEY_STATE_RESTING
+	stateOffered     = fsmpb.KeyState_KEY_STATE_OFFERED
+	stateShared      = fsmpb.KeyState_KEY_STATE_SHARED
 )
 
 type poolOption = func(*fsmpb.PoolSettings)
@@ -277,7 +277,7 @@ func TestAdoptedKeysWaitForTheirPool(t *testing.T) {
 	r.confirmRestored(0)
 	r.ok(resumeAt(7))
 	r.confirm(pubkey(0), 0)
-	r.requireKeys(NoPool, stateResting, pubkey(0), pubkey(1))
+	r.requireKeys(NoPool, stateQuarantined, pubkey(0), pubkey(1))
 	require.Empty(t, r.payPools())
 	r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: pubkeys(0, 1)})
 	r.requireKeys("a", stateShared, pubkey(0))
@@ -297,7 +297,7 @@ func TestKeyWithAReplacedDepositKeepsItsPoolInARestore(t *testing.T) {
 		r.signPlanned(pubkey(0))
 	}, nil)
 	r.settled(6, 0)
-	r.requireKeys("a", stateResting, pubkey(0))
+	r.requireKeys("a", stateQuarantined, pubkey(0))
 	require.EqualValues(t, 1, r.View().Pool("a").GetCounted())
 }
 
@@ -381,7 +381,7 @@ func BenchmarkAllocateAmongPools(b *testing.B) {
 	var took [len(pools)][]time.Duration
 	for i, pool := range pools {
 		r := newReplica(b)
-		keys := r.stock(2000)
+		keys := r.addFreeKeys(2000)
 		for n := range min(i, 1) * 1000 {
 			s := poolSettings(byte(n), func(s *fsmpb.PoolSettings) { s.Copies = uint32(n % 2) })
 			require.NoError(b, r.do(&fsmpb.PutPool{Name: strconv.Itoa(n), Settings: s}).Err())

@@ -32,7 +32,7 @@ type owners struct {
 	block, nonce, slot uint64
 	chain              map[string]*fsmpb.FoundKey // public key → its first deposit
 	paidFor            map[string]string          // public key → the pool for which the funding account paid
-	files              map[string]depositFile     // public key → the deposit data that was handed out
+	files              map[string]depositFile     // public key → the deposit data that was issued
 	roots              map[string]byte            // public key and slot → the block that was signed
 
 	// Of the present history.
@@ -438,12 +438,12 @@ func (o *owners) offer() {
 	})
 }
 
-func (o *owners) handedOut() []depositFile {
+func (o *owners) issuedFiles() []depositFile {
 	return slices.SortedFunc(maps.Values(o.files), func(a, b depositFile) int { return cmp.Compare(a.key.GetIndex(), b.key.GetIndex()) })
 }
 
 func (o *owners) payOffered() {
-	for _, f := range o.handedOut() {
+	for _, f := range o.issuedFiles() {
 		if o.chain[string(f.key.GetPubkey())] == nil && rapid.Bool().Draw(o.t, "pays") {
 			credentials := f.key.GetStake().GetCredentials()
 			if oneIn(o.t, 4, "other credentials") {
@@ -468,7 +468,7 @@ func (o *owners) ensurePool(name string) {
 }
 
 func (o *owners) register() {
-	for _, f := range o.handedOut() {
+	for _, f := range o.issuedFiles() {
 		if k := o.view().Key(f.key.GetPubkey()); k == nil || IsUnplaced(k) {
 			o.ensurePool(f.pool)
 			o.try(&fsmpb.RegisterOffers{Pool: f.pool, Keys: []*fsmpb.FoundKey{f.key}}, func(any) { o.owner[string(f.key.GetPubkey())] = f.pool })
@@ -727,7 +727,7 @@ func (o *owners) requireNoStakeForgotten() {
 	for _, step := range []func(){o.confirm, o.observe, o.judge, o.register, o.place, o.stopped, o.tick} {
 		step()
 	}
-	for _, f := range o.handedOut() {
+	for _, f := range o.issuedFiles() {
 		k := o.view().Key(f.key.GetPubkey())
 		switch reason := k.GetRetiredReason(); {
 		case o.chain[string(f.key.GetPubkey())] == nil:

@@ -20,7 +20,7 @@ import (
 //   - After each command, the state passes [View.Check] and agrees with the [ledger], a simple
 //     model in plain maps.
 //   - A batch has the same results and effects as its commands one by one.
-//   - Machines that apply the same entries have the same hash, also after one is restored from
+//   - State machines that apply the same entries have the same hash, also after one is restored from
 //     another's snapshot.
 //   - A view does not change after it was taken.
 //
@@ -42,9 +42,9 @@ func anySequence(t *rapid.T) *sequence {
 		ledger: newLedger(),
 		term:   1,
 	}
-	s.state = look(s.single.View())
+	s.state = copyOfState(s.single.View())
 	s.run(begin(t)...)
-	s.stock()
+	s.addInitialKeys()
 	for range rapid.IntRange(1, 30).Draw(t, "entries") {
 		var batch []*fsmpb.Command
 		if oneIn(t, 12, "newTerm") {
@@ -81,7 +81,7 @@ func begin(t *rapid.T) []*fsmpb.Command {
 	if !oneIn(t, 20, "bare") {
 		list = append(list,
 			command(1, 1, &fsmpb.InstallKeyring{Sealed: []byte("k")}),
-			command(1, 1, &fsmpb.InstallSeed{Sealed: under(1, "s"), Fingerprint: "f"}),
+			command(1, 1, &fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "s"), Fingerprint: "f"}),
 			command(1, 1, &fsmpb.OpenAccount{Account: testAccount(1)}),
 			command(1, 1, &fsmpb.GenerateKeys{Pubkeys: pubkeys(0, 4)}),
 		)
@@ -89,8 +89,8 @@ func begin(t *rapid.T) []*fsmpb.Command {
 	return list
 }
 
-// stock starts with some free keys and some pending deposits.
-func (s *sequence) stock() {
+// addInitialKeys starts with some free keys and some pending deposits.
+func (s *sequence) addInitialKeys() {
 	for range rapid.IntRange(0, 4).Draw(s.t, "stock") {
 		if oneIn(s.t, 3, "mess") {
 			s.run(command(1, 1, drawObserve(s.t, s.state)))
@@ -113,7 +113,7 @@ type sequence struct {
 	single *StateMachine
 	many   []*StateMachine
 	ledger *ledger
-	state  *stateCopy // the single machine's
+	state  *stateCopy // the single state machine's
 	index  uint64     // of the batches
 	steps  uint64     // of the single commands
 	term   uint64
@@ -157,7 +157,7 @@ func (s *sequence) step(c *fsmpb.Command) Result {
 	if s.steps%4 == 0 {
 		require.Equal(s.t, before.digest, digest(old), "a view changed after it was taken")
 	}
-	s.state = look(s.single.View())
+	s.state = copyOfState(s.single.View())
 	s.ledger.check(s.t, before, c, results[0], s.state)
 	requireOnRecord(s.t, before, c, results[0], s.state, s.single.View())
 	requireNetworkStays(s.t, before.meta.GetNetwork(), c, results[0], s.state.meta.GetNetwork())
@@ -480,7 +480,7 @@ func drawRare(t *rapid.T, _ *stateCopy) proto.Message {
 		},
 		&fsmpb.RemoveMember{NodeId: text.Draw(t, "gone")},
 		&fsmpb.InstallKeyring{Sealed: []byte(text.Draw(t, "keyring"))},
-		&fsmpb.InstallSeed{Sealed: under(1, "x"), Fingerprint: text.Draw(t, "seed")},
+		&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "x"), Fingerprint: text.Draw(t, "seed")},
 		&fsmpb.OpenAccount{Account: account},
 		&fsmpb.SetDepositStatus{Code: text.Draw(t, "code"), Detail: text.Draw(t, "detail")},
 		&fsmpb.BeginSession{NodeId: "n3"},

@@ -111,8 +111,8 @@ func (r *Refusal) Is(target error) bool {
 // Refused returns a target for errors.Is that matches every refusal with the code.
 func Refused(code Code) error { return &Refusal{Code: code} }
 
-// reason describes one cause of refusals. refusal_reasons.go explains its fields.
-type reason struct {
+// refusalReason describes one cause of refusals. refusal_reasons.go explains its fields.
+type refusalReason struct {
 	code            Code
 	name            string
 	arguments, text string
@@ -121,25 +121,25 @@ type reason struct {
 }
 
 // reasons has all reasons by name. Only tests read it.
-var reasons = map[string]reason{}
+var reasons = map[string]refusalReason{}
 
-func newReason(code Code, name, arguments, text string, count int) reason {
-	reasons[name] = reason{code, name, arguments, text, count}
+func newReason(code Code, name, arguments, text string, count int) refusalReason {
+	reasons[name] = refusalReason{code, name, arguments, text, count}
 	return reasons[name]
 }
 
 // refuse builds a refusal from one value for each argument of the reason.
-func (why reason) refuse(values ...any) *Refusal {
+func (r refusalReason) refuse(values ...any) *Refusal {
 	var detail strings.Builder
-	detail.WriteString(why.name)
-	for i, argument := range strings.Fields(why.arguments) {
+	detail.WriteString(r.name)
+	for i, argument := range strings.Fields(r.arguments) {
 		if argument != "_" {
-			detail.WriteString(audit.Argument(argument, values[i])) //nolint:gosec // TestReasonsHaveWords counts them
+			detail.WriteString(audit.Argument(argument, values[i])) //nolint:gosec // TestReasonsHaveMessages counts them
 		}
 	}
-	refusal := &Refusal{Code: why.code, Detail: detail.String()}
-	if why.text != "" {
-		refusal.text = fmt.Sprintf(why.text, values...)
+	refusal := &Refusal{Code: r.code, Detail: detail.String()}
+	if r.text != "" {
+		refusal.text = fmt.Sprintf(r.text, values...)
 	}
 	return refusal
 }
@@ -148,36 +148,36 @@ func (why reason) refuse(values ...any) *Refusal {
 // arguments that this function takes, so the compiler checks every call.
 
 func reason0(code Code, name, arguments, text string) func() *Refusal {
-	why := newReason(code, name, arguments, text, 0)
-	return func() *Refusal { return why.refuse() }
+	r := newReason(code, name, arguments, text, 0)
+	return func() *Refusal { return r.refuse() }
 }
 
 func reason1(code Code, name, arguments, text string) func(a any) *Refusal {
-	why := newReason(code, name, arguments, text, 1)
-	return func(a any) *Refusal { return why.refuse(a) }
+	r := newReason(code, name, arguments, text, 1)
+	return func(a any) *Refusal { return r.refuse(a) }
 }
 
 func reason2(code Code, name, arguments, text string) func(a, b any) *Refusal {
-	why := newReason(code, name, arguments, text, 2)
-	return func(a, b any) *Refusal { return why.refuse(a, b) }
+	r := newReason(code, name, arguments, text, 2)
+	return func(a, b any) *Refusal { return r.refuse(a, b) }
 }
 
 func reason3(code Code, name, arguments, text string) func(a, b, c any) *Refusal {
-	why := newReason(code, name, arguments, text, 3)
-	return func(a, b, c any) *Refusal { return why.refuse(a, b, c) }
+	r := newReason(code, name, arguments, text, 3)
+	return func(a, b, c any) *Refusal { return r.refuse(a, b, c) }
 }
 
 func reason4(code Code, name, arguments, text string) func(a, b, c, d any) *Refusal {
-	why := newReason(code, name, arguments, text, 4)
-	return func(a, b, c, d any) *Refusal { return why.refuse(a, b, c, d) }
+	r := newReason(code, name, arguments, text, 4)
+	return func(a, b, c, d any) *Refusal { return r.refuse(a, b, c, d) }
 }
 
 func reason5(code Code, name, arguments, text string) func(a, b, c, d, e any) *Refusal {
-	why := newReason(code, name, arguments, text, 5)
-	return func(a, b, c, d, e any) *Refusal { return why.refuse(a, b, c, d, e) }
+	r := newReason(code, name, arguments, text, 5)
+	return func(a, b, c, d, e any) *Refusal { return r.refuse(a, b, c, d, e) }
 }
 
 func reason6(code Code, name, arguments, text string) func(a, b, c, d, e, f any) *Refusal {
-	why := newReason(code, name, arguments, text, 6)
-	return func(a, b, c, d, e, f any) *Refusal { return why.refuse(a, b, c, d, e, f) }
+	r := newReason(code, name, arguments, text, 6)
+	return func(a, b, c, d, e, f any) *Refusal { return r.refuse(a, b, c, d, e, f) }
 }

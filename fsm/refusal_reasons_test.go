@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-func TestReasonsHaveWords(t *testing.T) {
+func TestReasonsHaveMessages(t *testing.T) {
 	t.Parallel()
 	for name, why := range reasons {
 		var values []any

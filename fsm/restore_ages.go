@@ -67,11 +67,11 @@ import (
 // pay Z, and takes backup N. If a third cluster restores T and then N, each of the two states has
 // seen a choice about a that the other has not, and neither choice was made since the last restore.
 
-// age says how the discarded state's version of something relates to the backup's.
-type age int
+// relativeAge says how the discarded state's version of something relates to the backup's.
+type relativeAge int
 
 const (
-	ageUnknown age = iota
+	ageUnknown relativeAge = iota
 	// ageOlder includes the same age.
 	ageOlder
 	ageLater
@@ -146,7 +146,7 @@ func droppedChoices(v *View) []*fsmpb.Choice {
 func lastSharedRecord(v, other *View) uint64 {
 	log := auditLogOf(other.txn)
 	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
-		if bytes.Equal(log.by(a.GetSeq()).GetHash(), a.GetHash()) {
+		if bytes.Equal(log.recordAt(a.GetSeq()).GetHash(), a.GetHash()) {
 			return a.GetSeq()
 		}
 	}
@@ -177,14 +177,14 @@ func hasRecordOf(v *View, c *fsmpb.Choice) bool {
 	return a != nil && bytes.Equal(a.GetHash(), c.GetHash())
 }
 
-// continues reports whether this state has the backup's last audit record, or is too far ahead to keep it.
-func (w restoreTxn) continues(backup *View) bool {
+// continuesBackup reports whether this state has the backup's last audit record, or is too far ahead to keep it.
+func (w restoreTxn) continuesBackup(backup *View) bool {
 	head := backup.AuditHead()
 	return head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
 }
 
-// ages compares the discarded state with the backup. Its maps are sets of topics.
-type ages struct {
+// ageComparison compares the discarded state with the backup. Its maps are sets of topics.
+type ageComparison struct {
 	// allLater is set if the discarded state simply continues the backup.
 	allLater bool
 	// onlyDiscarded and onlyBackup have the choices that only one state has seen.
@@ -194,15 +194,15 @@ type ages struct {
 }
 
 // compareAges also notes in the restore's record what the next restore needs for that.
-func (w restoreTxn) compareAges(backup *View, old *entryTxn) ages {
+func (w restoreTxn) compareAges(backup *View, old *entryTxn) ageComparison {
 	if !w.follows(valuesKeepTheirAge) {
-		return ages{allLater: true}
+		return ageComparison{allLater: true}
 	}
 	discarded := old.view()
 	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
 	noRestoreSince := old.meta.GetRestore().GetId() == backup.Meta().GetRestore().GetId()
-	a := ages{
-		allLater:      sameCluster && noRestoreSince && old.restores().continues(backup),
+	a := ageComparison{
+		allLater:      sameCluster && noRestoreSince && old.restores().continuesBackup(backup),
 		onlyDiscarded: map[string]bool{}, onlyBackup: map[string]bool{}, fresh: map[string]bool{},
 	}
 	dropped := unseenChoices(discarded, backup)
@@ -216,7 +216,7 @@ func (w restoreTxn) compareAges(backup *View, old *entryTxn) ages {
 	for _, c := range unseenChoices(backup, discarded) {
 		a.onlyBackup[c.GetTopic()] = true
 	}
-	r := w.changeRestore()
+	r := w.mutableRestore()
 	r.Dated = true
 	hasGap := a.onlyDiscarded[topicLoss] || len(a.onlyBackup) > 0
 	r.Uncompared = !sameCluster || (hasGap && !a.allLater)
@@ -228,7 +228,7 @@ func (w restoreTxn) compareAges(backup *View, old *entryTxn) ages {
 }
 
 // of returns the age of something that depends on these topics.
-func (a ages) of(topics ...string) age {
+func (a ageComparison) of(topics ...string) relativeAge {
 	in := func(set map[string]bool) bool {
 		return set[topicAny] || slices.ContainsFunc(topics, func(topic string) bool { return set[topic] })
 	}
@@ -243,13 +243,13 @@ func (a ages) of(topics ...string) age {
 	return ageUnknown
 }
 
-// doubtUndatedDisputes marks the disputes of an earlier feature level, which took every discarded state for the later one. That
+// markDisputeAgesUnknown marks the disputes of an earlier feature level, which took every discarded state for the later one. That
 // is certain only for a cluster's first restore.
-func (w restoreTxn) doubtUndatedDisputes(r *fsmpb.Restore) {
+func (w restoreTxn) markDisputeAgesUnknown(r *fsmpb.Restore) {
 	if !w.follows(valuesKeepTheirAge) || r.GetDated() || r.GetNumber() < 2 {
 		return
 	}
-	for _, p := range gather(w.view().Pools()) {
+	for _, p := range collectRows(w.view().Pools()) {
 		if p.GetDisputed() != nil {
 			p = proto.CloneOf(p)
 			p.Disputed.Unordered = true

@@ -32,7 +32,7 @@ func (w restoreTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 		return fsmpb.Pause_BLOCK_EXPORTED
 	case reason == RetiredOperator || reason == RetiredForeign:
 		return fsmpb.Pause_BLOCK_RETIRED
-	case !IsQuarantinedSinceImport(k) || w.keys().gate().isCleared(k):
+	case !IsQuarantinedSinceImport(k) || w.keys().gate().isWaitFinished(k):
 		return fsmpb.Pause_BLOCK_UNSPECIFIED
 	case k.GetAdopted() != nil && !knownOutside:
 		return fsmpb.Pause_BLOCK_ADOPTED
@@ -56,10 +56,10 @@ func (w restoreTxn) carryBlocks(backup *View, old *entryTxn) {
 		case isExported(was) && k != nil && !returnedLater:
 			w.carryExport(retired, k, was)
 		case w.needsPause(block, was, saved, old):
-			w.mergePause(w.pauseFor(block, was))
+			w.mergePause(w.pauseForBlock(block, was))
 		}
 	}
-	w.keys().dropRetired(retired)
+	w.keys().detachRetiredKeys(retired)
 }
 
 // needsPause reports whether the restored state lacks the block of a key. The key's row is was in the discarded state, and
@@ -74,7 +74,7 @@ func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, o
 	return !blockedAlike && !onlyWaits && !adoptedByOtherCluster
 }
 
-func (w restoreTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {
+func (w restoreTxn) pauseForBlock(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {
 	p := &fsmpb.Pause{
 		Target: KeyTarget(was.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
 		Reason: blockReasons[block], Block: block,
@@ -203,7 +203,7 @@ const maxDiscardedImports = 1000
 
 // noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that are still missing.
 func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
-	discarded := gather(old.view().DiscardedImports(backup))
+	discarded := collectRows(old.view().DiscardedImports(backup))
 	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
 		missingInBoth := w.key(pubkey) == nil && !old.key(pubkey).GetImported()
 		retiredInBoth := w.key(pubkey).GetRetiredReason() != "" && old.view().AwaitsImport(pubkey)
@@ -211,7 +211,7 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 			discarded = append(discarded, pubkey)
 		}
 	}
-	w.changeRestore().FirstDiscardedImports = slices.Clone(discarded[:min(len(discarded), maxDiscardedImports)])
+	w.mutableRestore().FirstDiscardedImports = slices.Clone(discarded[:min(len(discarded), maxDiscardedImports)])
 }
 
 // AwaitsImport reports whether a key whose import the last restore discarded is still out of use because of that. It is not if

@@ -33,13 +33,13 @@ func KeepsNamespace(c *fsmpb.LogicalCloud) bool {
 
 // narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The argument later is false if that
 // state is known not to continue the backup.
-func (w restoreTxn) narrowClouds(old *entryTxn, order ages, later bool) {
+func (w restoreTxn) narrowClouds(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		old = nil
 	} else {
 		w.keepKeptNamespaces(old)
 	}
-	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
+	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		// An admin cloud has neither users nor a namespace.
 		if !o.GetCloud().GetAdmin() {
 			topic := topicCloud + objectPath(o)
@@ -49,7 +49,7 @@ func (w restoreTxn) narrowClouds(old *entryTxn, order ages, later bool) {
 }
 
 // narrowCloud gets a nil state if there is none to compare with.
-func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge age, later bool) {
+func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge relativeAge, later bool) {
 	next, c := copyCloud(o)
 	var was *fsmpb.LogicalCloud
 	if old != nil {
@@ -80,7 +80,7 @@ func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge age, late
 
 // keepKeptNamespaces adds the namespaces that the discarded state knew as kept.
 func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
-	for _, o := range gather(objectsUnder(w.txn, kindCluster)) {
+	for _, o := range collectRows(objectsUnder(w.txn, kindCluster)) {
 		next := proto.CloneOf(o)
 		k := next.GetCluster()
 		was := old.view().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName())
@@ -99,7 +99,7 @@ func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
 // deletion as withheld, unless that state had finished the removal.
 func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (deletesAlike bool, withheld []string) {
 	deletesAlike = true
-	for _, row := range w.clouds().rowsOf(c) {
+	for _, row := range w.clouds().certificateRowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
 			continue
 		}
@@ -114,11 +114,11 @@ func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (delet
 
 // useOfNamespace reports whether any cloud is leaving a namespace in a Kubernetes cluster, and whether any may be using it. The
 // state can be nil.
-func (w restoreTxn) useOfNamespace(namespace string, at location) (removing, used bool) {
+func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removing, used bool) {
 	if w.entryTxn == nil {
 		return false, true
 	}
-	for row := range certificatesOn(w.txn, indexOn, at.GetProvider(), at.GetCluster()) {
+	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, at.GetProvider(), at.GetCluster()) {
 		if !row.GetRemoved() && w.clouds().cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace() == namespace {
 			removing = removing || row.GetRemoving()
 			used = used || !row.GetRemoving()
@@ -141,7 +141,7 @@ func suspendGroups(c *fsmpb.LogicalCloud) (withheld []string) {
 
 // narrowGrants reduces a cloud that is up to what its version in the discarded state (was) also grants.
 func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later bool) []string {
-	n := narrowing{plan: proto.CloneOf(planWithSettings(c)), later: later}
+	n := planIntersection{plan: proto.CloneOf(planWithSettings(c)), discardedMayBeLater: later}
 	var left []*fsmpb.Certificate
 	if IsUp(was) && was.GetNamespace() == c.GetNamespace() {
 		n.narrowTo(planWithSettings(was))
@@ -160,7 +160,7 @@ func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, late
 		return []string{WithheldAll}
 	case len(n.withheld) > 0:
 		c.Plan = n.plan
-		for _, row := range w.clouds().rowsOf(c) {
+		for _, row := range w.clouds().certificateRowsOf(c) {
 			if !row.GetRemoving() && !slices.Contains(n.plan.GetReferences(), row.GetReference()) {
 				w.clouds().removeRow(row)
 			}
@@ -174,7 +174,7 @@ func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, late
 func (w restoreTxn) clustersLeft(c *fsmpb.LogicalCloud, old *entryTxn) (left []*fsmpb.Certificate) {
 	for row := range w.view().Certificates(c.GetProject(), c.GetMetadata().GetName()) {
 		staysThere := func(was *fsmpb.Certificate) bool { return !was.GetRemoving() && sameLocation(was, row) }
-		stays := slices.ContainsFunc(old.clouds().rowsOf(c), staysThere)
+		stays := slices.ContainsFunc(old.clouds().certificateRowsOf(c), staysThere)
 		uid := w.view().KubernetesCluster(row.GetProvider(), row.GetCluster()).GetUid()
 		laterUID := old.view().KubernetesCluster(row.GetProvider(), row.GetCluster()).GetUid()
 		moved := uid != "" && laterUID != "" && uid != laterUID

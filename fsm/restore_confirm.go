@@ -37,9 +37,9 @@ func refuseDuringRestore(m *fsmpb.Meta) *Refusal {
 	return nil
 }
 
-// changeRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
+// mutableRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
 // earlier views of the state share the original.
-func (w restoreTxn) changeRestore() *fsmpb.Restore {
+func (w restoreTxn) mutableRestore() *fsmpb.Restore {
 	w.meta.Restore = proto.CloneOf(w.meta.GetRestore())
 	return w.meta.GetRestore()
 }
@@ -49,19 +49,19 @@ func (w restoreTxn) changeRestore() *fsmpb.Restore {
 func (v *View) RestoreOpen() bool { return isRestoreOpen(v.Meta()) }
 
 // RestoreMissing lists what is needed before the restore can be confirmed.
-func (v *View) RestoreMissing() []Missing { return missing(v.txn, v.Meta(), false) }
+func (v *View) RestoreMissing() []Missing { return missingForConfirmation(v.txn, v.Meta(), false) }
 
-func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
+func missingForConfirmation(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 	var list []Missing
 	if !isRestoreOpen(meta) {
 		return nil
 	}
 	search := meta.GetSeedSearch()
-	seed := first[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed))
+	seed := rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed))
 	if seed != nil && !search.GetDone() && (meta.GetRestore().GetDeposited() || !noDeposits) {
 		list = append(list, Missing{Code: MissingSeedSearch, NextIndex: search.GetNextIndex()})
 	}
-	for a := range lowerBound[*fsmpb.Account](txn, tableAccounts, nil) {
+	for a := range rowsFrom[*fsmpb.Account](txn, tableAccounts, nil) {
 		elsewhere := search.GetDone() && search.GetChainId() != a.GetChainId()
 		if a.GetUnsettled() && !elsewhere {
 			list = append(list, Missing{Code: MissingAccount, Account: a})
@@ -86,7 +86,7 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	case !r.GetOpen():
 		return Result{}
 	}
-	if list := missing(w.txn, w.meta, c.GetNoDeposits()); len(list) > 0 {
+	if list := missingForConfirmation(w.txn, w.meta, c.GetNoDeposits()); len(list) > 0 {
 		codes := make([]string, len(list))
 		details := make([]string, len(list))
 		for i, m := range list {
@@ -95,7 +95,7 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		}
 		return Result{Refusal: refuseRestoreIncomplete(strings.Join(details, "; "), strings.Join(codes, ", "))}
 	}
-	r = w.changeRestore()
+	r = w.mutableRestore()
 	r.ConfirmedBy = truncate(w.cmd.GetCaller().GetName())
 	r.Open = false
 	r.ConfirmedWallMs = w.cmd.GetWallMs()
@@ -118,21 +118,21 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	}
 	w.stopForUnexplainedNonces()
 	w.signing().resumeRemote()
-	w.endRestored(c, w.putKey)
+	w.endRestoreQuarantine(c, w.putKey)
 	return Result{}
 }
 
-// endRestored ends the quarantine that a restore imposed. It passes each such key to store, with the confirmation as its proof.
+// endRestoreQuarantine ends the quarantine that a restore imposed. It passes each such key to store, with the confirmation as its proof.
 // Keys with a pending deposit keep their Restored flag until the outcome of that deposit is known.
 //
 // If the deposit transaction from the backup can no longer be included, its key is retired. A new deposit could pay twice,
 // because the cluster may already have signed one, with a later nonce, after the backup was made.
-func (w restoreTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
+func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
 		WallMs: w.cmd.GetWallMs(),
 	}
-	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, indexRestored)) {
+	for _, k := range collectRows(rows[*fsmpb.Key](w.txn, tableKeys, indexRestored)) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING {
 			k = copyKey(k)
 			k.Proof = proof
@@ -146,7 +146,7 @@ func (w restoreTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key))
 
 // confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].
 func (w restoreTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
-	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
+	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	switch {
 	case t == nil:
 		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}

@@ -49,7 +49,7 @@ func (r *replica) confirmRestored(wait uint64) {
 func TestRestoreHoldsEverythingBack(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
-		r.stock(2)
+		r.addFreeKeys(2)
 		r.ask("a", "1", 1)
 		r.ok(&fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000})
 	}, nil)
@@ -117,9 +117,9 @@ func TestRewindOfKeys(t *testing.T) {
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
 		r.ok(&fsmpb.ImportKeys{
-			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: under(1, "x")}, {Pubkey: pubkey(901), Sealed: under(1, "x")}},
+			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: ciphertextUnder(1, "x")}, {Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "x")}},
 		})
-		keys := r.stock(5)
+		keys := r.addFreeKeys(5)
 		r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: r.View().Key(pubkey(901)).GetFence(), Proof: proof(), WaitMs: 1000})
 		held = r.ask("held", "1", 1).Allocation.GetKeys()[0]
 		proven = r.ask("proven", "1", 1).Allocation.GetKeys()[0]
@@ -276,7 +276,7 @@ func TestConfirmWithoutAChain(t *testing.T) {
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
-	r.ok(&fsmpb.InstallSeed{Sealed: under(1, "x"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "x"), Fingerprint: "f"})
 	r.restoreBackup("a", snapshot(t, r.View()), 1000)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
 	r.refused(RestoreIncomplete, &fsmpb.ConfirmRestore{Number: 1, Proof: proof()})
@@ -324,7 +324,7 @@ func TestStaging(t *testing.T) {
 func TestRestoreNamesWhatItGivesUp(t *testing.T) {
 	t.Parallel()
 	from := newReplica(t)
-	from.stock(1)
+	from.addFreeKeys(1)
 	data := snapshot(t, from.View())
 	finish := &fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), Index: from.index, ClusterId: "c"}
 	stage := &fsmpb.StageRestore{RestoreId: "a", Data: data}
@@ -342,7 +342,7 @@ func TestRestoreNamesWhatItGivesUp(t *testing.T) {
 	other.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "other"})
 	other.refused(FeatureRefused, stage)
 	other.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
-	other.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(1), Sealed: under(1, "x")}}})
+	other.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, "x")}}})
 	other.ok(stage)
 	other.refused(InUse, finish)
 	finish.Replaces = "other"

@@ -122,7 +122,7 @@ func (w restoreTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
 	if _, err := io.Copy(sum, staged()); err != nil || !bytes.Equal(sum.Sum(nil), c.GetSha256()) {
 		return nil, refuseBackupChecksumDiffers()
 	}
-	s, err := decode(staged())
+	s, err := decodeSnapshot(staged())
 	if err != nil {
 		w.unreadable = fmt.Errorf("the backup that the leader restores: %w", err)
 		return nil, refuseBackupUnreadable()
@@ -130,10 +130,10 @@ func (w restoreTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
 	return s, s.checkIdentity(c.GetClusterId(), c.GetIndex(), w.meta.GetFeatureLevel())
 }
 
-func decode(in io.Reader) (*store, error) {
+func decodeSnapshot(in io.Reader) (*store, error) {
 	s := newStore()
 	txn := s.db.Txn(true)
-	if err := restore(txn, in); err != nil {
+	if err := readSnapshot(txn, in); err != nil {
 		txn.Abort()
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) (*V
 }
 
 func checkBackup(in io.Reader, clusterID string, index uint64, level uint32) (*store, error) {
-	s, err := decode(in)
+	s, err := decodeSnapshot(in)
 	if err != nil {
 		return nil, fmt.Errorf("the state in the backup: %w", err)
 	}
@@ -228,10 +228,10 @@ func (w restoreTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 // keepMembership copies the data that a restore must not roll back from the state that is being replaced (old): the members,
 // the feature level, and the running hash with which members check that their states agree.
 func (w restoreTxn) keepMembership(old *entryTxn) {
-	for _, m := range gather(lowerBound[*fsmpb.Member](w.txn, tableMembers, nil)) {
+	for _, m := range collectRows(rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)
 	}
-	for m := range lowerBound[*fsmpb.Member](old.txn, tableMembers, nil) {
+	for m := range rowsFrom[*fsmpb.Member](old.txn, tableMembers, nil) {
 		mustInsert(w.txn, tableMembers, m)
 	}
 	w.meta.FeatureLevel = old.meta.GetFeatureLevel()
@@ -273,7 +273,7 @@ func (w restoreTxn) hasDeposited() bool {
 
 // checkRestore checks that nothing can be assigned, signed or applied while a restore is unconfirmed, and that each key's
 // Restored flag is consistent with the key's state.
-func (c *checker) checkRestore() {
+func (c *invariantChecker) checkRestore() {
 	open := isRestoreOpen(c.meta)
 	for k := range c.view.Keys(nil) {
 		c.checkRestoredMark(open, k)
@@ -303,7 +303,7 @@ func (c *checker) checkRestore() {
 }
 
 // checkRestoredMark checks that the field Restored of a key fits the key's state.
-func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
+func (c *invariantChecker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	switch s := k.GetState(); {
 	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD,
 		s == fsmpb.KeyState_KEY_STATE_SHARED:
@@ -327,10 +327,10 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 // checkQuarantinedMark checks a quarantined key that belongs to no pod. Such a quarantine has only two valid causes: a
 // validator client outside the cluster may have the key, or a restore has set the key's Restored flag. In the second case,
 // the key must have no proof of termination while the restore is unconfirmed (open), and must have one afterwards.
-func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
+func (c *invariantChecker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	withoutCause := !k.GetRestored() && !IsFromOutside(k)
-	proofMisfits := k.GetRestored() && open == (k.GetProof() != nil)
-	if withoutCause || proofMisfits {
+	proofMismatch := k.GetRestored() && open == (k.GetProof() != nil)
+	if withoutCause || proofMismatch {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",
 			k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
 	}

@@ -39,7 +39,7 @@ func rewritten(t *testing.T, v *View, change func(*fsmpb.Meta)) []byte {
 func TestWhatIsDecidedBeforeARestore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	at := r.View().Meta().GetAppliedIndex()
 	good := snapshot(t, r.View())
 	odd := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.AuditAnchor = []byte{1} })

@@ -10,22 +10,22 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// narrowing is a copy of the backup's plan, and the names of what it has lost so far.
-type narrowing struct {
+// planIntersection is a copy of the backup's plan, and the names of what it has lost so far.
+type planIntersection struct {
 	plan     *fsmpb.CloudPlan
 	withheld []string
-	// later is false if the discarded state is known not to continue the backup.
-	later bool
+	// discardedMayBeLater is false if the discarded state is known not to continue the backup.
+	discardedMayBeLater bool
 }
 
-func (n *narrowing) withhold(what string) { n.withheld = append(n.withheld, what) }
+func (n *planIntersection) withhold(what string) { n.withheld = append(n.withheld, what) }
 
 // grantsNothing is also true for a plan with more quotas than a cloud can have.
-func (n *narrowing) grantsNothing() bool {
+func (n *planIntersection) grantsNothing() bool {
 	return len(n.plan.GetReferences()) == 0 || len(n.plan.GetSettings().GetUsers()) == 0 || len(n.plan.GetQuotas()) > MaxCloudParts
 }
 
-func (n *narrowing) narrowTo(was *fsmpb.CloudPlan) {
+func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
 	s := n.plan.GetSettings()
 	other := was.GetSettings()
 	s.Users = narrowEach(n, "user ", s.GetUsers(), other.GetUsers(), (*fsmpb.CloudUser).GetName, commonUser)
@@ -37,11 +37,11 @@ func (n *narrowing) narrowTo(was *fsmpb.CloudPlan) {
 			n.withhold("group " + group)
 		}
 	}
-	s.Groups = inBoth(s.GetGroups(), other.GetGroups())
+	s.Groups = intersection(s.GetGroups(), other.GetGroups())
 	n.addQuotas(was.GetQuotas())
 	n.keepRunningSettings(other)
-	if life := other.GetExpirationSeconds(); life != 0 && life < cmp.Or(s.GetExpirationSeconds(), life+1) {
-		s.ExpirationSeconds = life
+	if lifetime := other.GetExpirationSeconds(); lifetime != 0 && lifetime < cmp.Or(s.GetExpirationSeconds(), lifetime+1) {
+		s.ExpirationSeconds = lifetime
 		n.withhold("expiration")
 	}
 }
@@ -50,7 +50,7 @@ func (n *narrowing) narrowTo(was *fsmpb.CloudPlan) {
 func narrowEach[M any, P interface {
 	*M
 	proto.Message
-}](n *narrowing, kind string, saved, other []P, name func(P) string, both func(a, b P) P) (kept []P) {
+}](n *planIntersection, kind string, saved, other []P, name func(P) string, both func(a, b P) P) (kept []P) {
 	for _, entry := range saved {
 		var safe P
 		if i := slices.IndexFunc(other, func(o P) bool { return name(o) == name(entry) }); i >= 0 {
@@ -84,19 +84,19 @@ func commonRole(a, b *fsmpb.ClusterRoleGrant) *fsmpb.ClusterRoleGrant {
 }
 
 // commonSubjects returns to whom both grants apply, and whether that is anybody. A grant without names applies to everybody.
-func commonSubjects(a, b subjects) (users, groups []string, some bool) {
+func commonSubjects(a, b rbacSubjects) (users, groups []string, some bool) {
 	switch {
 	case len(b.GetUsers())+len(b.GetGroups()) == 0:
 		return a.GetUsers(), a.GetGroups(), true
 	case len(a.GetUsers())+len(a.GetGroups()) == 0:
 		return b.GetUsers(), b.GetGroups(), true
 	}
-	users = inBoth(a.GetUsers(), b.GetUsers())
-	groups = inBoth(a.GetGroups(), b.GetGroups())
+	users = intersection(a.GetUsers(), b.GetUsers())
+	groups = intersection(a.GetGroups(), b.GetGroups())
 	return users, groups, len(users)+len(groups) > 0
 }
 
-// commonNames is [inBoth] for lists that allow everything if they are empty. It also reports whether anything is common.
+// commonNames is [intersection] for lists that allow everything if they are empty. It also reports whether anything is common.
 func commonNames(a, b []string) (names []string, some bool) {
 	switch {
 	case len(b) == 0:
@@ -104,7 +104,7 @@ func commonNames(a, b []string) (names []string, some bool) {
 	case len(a) == 0:
 		return b, true
 	}
-	names = inBoth(a, b)
+	names = intersection(a, b)
 	return names, len(names) > 0
 }
 
@@ -116,12 +116,12 @@ func commonPermission(a, b *fsmpb.UserPermission) *fsmpb.UserPermission {
 		p.Namespace = b.GetNamespace()
 	}
 	someNamespace := b.GetNamespace() == "" || b.GetNamespace() == p.GetNamespace()
-	groups := matchedByBoth(apiGroupsOf(a), apiGroupsOf(b))
+	groups := wildcardIntersection(apiGroupsOf(a), apiGroupsOf(b))
 	if len(a.GetApiGroups()) > 0 {
 		p.ApiGroups = groups
 	}
-	p.Resources = matchedByBoth(a.GetResources(), b.GetResources())
-	p.Verbs = matchedByBoth(a.GetVerbs(), b.GetVerbs())
+	p.Resources = wildcardIntersection(a.GetResources(), b.GetResources())
+	p.Verbs = wildcardIntersection(a.GetVerbs(), b.GetVerbs())
 	someRule := len(groups) > 0 && len(p.GetResources()) > 0 && len(p.GetVerbs()) > 0
 	var someName, someSubject bool
 	p.ResourceNames, someName = commonNames(a.GetResourceNames(), b.GetResourceNames())
@@ -141,7 +141,7 @@ func apiGroupsOf(p *fsmpb.UserPermission) []string {
 }
 
 // addQuotas adds the discarded state's quotas to the backup's. Kubernetes enforces all of them, so the lower limit holds.
-func (n *narrowing) addQuotas(others []*fsmpb.ClusterQuota) {
+func (n *planIntersection) addQuotas(others []*fsmpb.ClusterQuota) {
 	has := func(fits func(*fsmpb.ClusterQuota) bool) bool { return slices.ContainsFunc(n.plan.GetQuotas(), fits) }
 	for _, other := range others {
 		if has(func(q *fsmpb.ClusterQuota) bool { return maps.Equal(q.GetHard(), other.GetHard()) }) {
@@ -158,7 +158,7 @@ func (n *narrowing) addQuotas(others []*fsmpb.ClusterQuota) {
 
 // keepRunningSettings keeps the labels, annotations and defaults of the later state. Admission policies can give any of them a
 // meaning, so only the latest are known not to have been taken back. The exception is Pod Security, whose levels have an order.
-func (n *narrowing) keepRunningSettings(other *fsmpb.CloudSettings) {
+func (n *planIntersection) keepRunningSettings(other *fsmpb.CloudSettings) {
 	const enforce = "pod-security.kubernetes.io/enforce"
 	s := n.plan.GetSettings()
 	labels := make(map[string]string)
@@ -172,7 +172,7 @@ func (n *narrowing) keepRunningSettings(other *fsmpb.CloudSettings) {
 			return
 		}
 		n.withhold(kind)
-		if n.later {
+		if n.discardedMayBeLater {
 			*saved = running
 		}
 	}

@@ -61,7 +61,7 @@ func (w restoreTxn) holdPayments(reason string) {
 	if len(reasons) >= maxHoldReasons || slices.Contains(reasons, reason) {
 		return
 	}
-	r := w.changeRestore()
+	r := w.mutableRestore()
 	r.HoldReasons = append(r.HoldReasons, reason)
 	w.record(auditaction.RestoreHold, w.meta.GetClusterId(), reason)
 }
@@ -178,7 +178,7 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 
 // revertedImports returns the imported keys that pods can no longer wait for: the restored state lacks them, or their deposits.
 func (w restoreTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
-	pubkeys := gather(old.view().DiscardedImports(backup))
+	pubkeys := collectRows(old.view().DiscardedImports(backup))
 	for k := range w.view().QuarantinedWithoutPod() {
 		if was := old.key(k.GetPubkey()); was != nil && WaitsForDeposit(k) && !WaitsForDeposit(was) {
 			pubkeys = append(pubkeys, k.GetPubkey())

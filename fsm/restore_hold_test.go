@@ -19,7 +19,7 @@ func TestOnlyDoubtfulPaymentsAreHeldUnasked(t *testing.T) {
 	t.Parallel()
 	pool := func(options ...poolOption) func(*replica) { return func(r *replica) { r.putPool("a", options...) } }
 	holder := func(r *replica) {
-		r.stock(2)
+		r.addFreeKeys(2)
 		r.ask("p", "1", 1)
 	}
 	spares := func(r *replica) { r.ok(&fsmpb.SetSpareKeys{Keys: 1}) }
@@ -97,7 +97,7 @@ func TestHeldOrdersFollowACorrectedPool(t *testing.T) {
 func TestRestoredSpareKeysAreNoOrder(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {
-		r.stock(2)
+		r.addFreeKeys(2)
 		r.ok(&fsmpb.SetSpareKeys{Keys: 2})
 	}, nil)
 	require.Empty(t, r.View().UnpaidOrders())

@@ -16,7 +16,7 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 		w.recordCarriedPods(backup)
 	}
 	// Of two pauses for one key only one has stayed, but the pods of both may still run.
-	for _, p := range slices.Concat(gather(backup.Pauses()), gather(old.view().Pauses())) {
+	for _, p := range slices.Concat(collectRows(backup.Pauses()), collectRows(old.view().Pauses())) {
 		for _, pod := range p.GetPods() {
 			w.signing().pauseForPod(p.GetTarget(), pod, fsmpb.Pause_BLOCK_IN_POD)
 		}
@@ -36,7 +36,7 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 
 // recordCarriedPods records the pauses with pods that came from the discarded state, because its audit records are lost.
 func (w restoreTxn) recordCarriedPods(backup *View) {
-	for _, p := range gather(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
+	for _, p := range collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {
 			w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
 		}

@@ -21,7 +21,7 @@ func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 		return Result{Refusal: refuseRestoreOutdated(c.GetNumber(), r.GetNumber())}
 	}
 	if r.GetOpen() && !r.GetReplacementsAllowed() {
-		w.changeRestore().ReplacementsAllowed = true
+		w.mutableRestore().ReplacementsAllowed = true
 		w.record(auditaction.RestoreAllowReplacements, w.meta.GetClusterId(), fmt.Sprintf("restore %d", r.GetNumber()))
 	}
 	return Result{}
@@ -61,7 +61,7 @@ func (w restoreTxn) keepAccounts(old *entryTxn) {
 // prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces
 // were spent on stake changes and so belong to no key.
 func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
-	r := w.changeRestore()
+	r := w.mutableRestore()
 	if earlier := backup.Meta().GetRestore(); earlier.GetOpen() {
 		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are unused.
 		r.Gaps = append(slices.Clone(earlier.GetGaps()), &fsmpb.IndexRange{From: earlier.GetFirstIndex(), To: earlier.GetNextIndex()})
@@ -108,7 +108,7 @@ func (w restoreTxn) countsNonces() bool {
 // backup already has the nonce in the key's deposit d.
 func (w restoreTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
 	if w.countsNonces() && f.GetIndex() < FirstOfferedIndex && !isPending(d) {
-		w.changeRestore().ExplainedNonces++
+		w.mutableRestore().ExplainedNonces++
 	}
 }
 
@@ -127,7 +127,7 @@ func (w restoreTxn) stopForUnexplainedNonces() {
 	if n == 0 {
 		return
 	}
-	for _, a := range gather(w.view().Accounts()) {
+	for _, a := range collectRows(w.view().Accounts()) {
 		if !a.GetUnsettled() {
 			w.deposits().addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
 				"check in a block explorer that none is the first deposit of a key that keysteward keys list lacks, "+
@@ -158,12 +158,12 @@ func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	}
 	from := a.GetNextNonce()
 	if w.countsNonces() {
-		w.changeRestore().SkippedNonces += c.GetNextNonce() - from
+		w.mutableRestore().SkippedNonces += c.GetNextNonce() - from
 	}
 	a = proto.CloneOf(a)
 	a.Unsettled = false
 	if c.GetNextNonce() > from {
-		giveUp(a, from, c.GetNextNonce()-1)
+		addSkippedNonces(a, from, c.GetNextNonce()-1)
 	}
 	w.deposits().moveNonce(a, c.GetNextNonce())
 	w.record(auditaction.AccountSettle, hexName(a.GetAddress()),
@@ -171,9 +171,9 @@ func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	return Result{}
 }
 
-// giveUp adds the inclusive range [from, to] to the account's sorted list of skipped nonces. A skipped nonce is used up, but
+// addSkippedNonces adds the inclusive range [from, to] to the account's sorted list of skipped nonces. A skipped nonce is used up, but
 // belongs to no deposit in this state.
-func giveUp(a *fsmpb.Account, from, to uint64) {
+func addSkippedNonces(a *fsmpb.Account, from, to uint64) {
 	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
 		if r.GetFirst() < n {
 			return -1

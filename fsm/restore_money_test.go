@@ -16,7 +16,7 @@ func TestOnlyUnexplainedNoncesStopDeposits(t *testing.T) {
 	t.Parallel()
 	for next, stopped := range map[uint64]bool{7: false, 8: true} {
 		r := restored(t, func(*replica) {}, func(r *replica) {
-			r.ok(topUp("t", r.stock(1)[0], 1e9))
+			r.ok(topUp("t", r.addFreeKeys(1)[0], 1e9))
 			r.ok(&fsmpb.SignStakeChange{Id: "t", Attempt: signed(6, nil).GetAttempt()})
 		})
 		r.settled(next, 0)
@@ -38,7 +38,7 @@ func TestStopOfAnAccountThatTheBackupLacksSurvives(t *testing.T) {
 func TestRestoreNotesTheIndexesThatAnEarlierOneSkipped(t *testing.T) {
 	t.Parallel()
 	for _, confirmed := range []bool{true, false} {
-		r := restored(t, func(r *replica) { r.stock(2) }, nil)
+		r := restored(t, func(r *replica) { r.addFreeKeys(2) }, nil)
 		require.Empty(t, r.View().Meta().GetRestore().GetGaps())
 		if confirmed {
 			r.settled(7)
@@ -55,7 +55,7 @@ func TestWaitOfARestoreSurvivesARaisedLevel(t *testing.T) {
 	t.Parallel()
 	for _, whileOpen := range []bool{true, false} {
 		r := newReplicaAt(t, SafeguardLevel)
-		keys := r.stock(2)
+		keys := r.addFreeKeys(2)
 		r.ask("p", "p", 1)
 		r.ok(remoteIn("", "remote", 1))
 		r.restoreAndBegin("r", snapshot(t, r.View()))

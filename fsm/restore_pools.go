@@ -19,7 +19,7 @@ import (
 // keepPools also removes all pods from shared pools. Finally, other parties may have received deposit data that the restored
 // state does not know. So keepPools blocks new deposit data for them until an operator has registered all earlier data.
 func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
-	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
+	for _, m := range collectRows(rowsFrom[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
 	}
 	if !w.follows(poolsExist) {
@@ -32,7 +32,7 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 		return
 	}
 	var deleted []string
-	for p := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
+	for p := range rowsFrom[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, p.GetName())
 		recreated := w.follows(restoresKeepSafeguards) && kept.GetDeleted() && !p.GetDeleted()
 		if kept != nil && !recreated {
@@ -50,7 +50,7 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 	if sameSeed {
 		w.meta.Offers.Used = max(w.meta.GetOffers().GetUsed(), old.meta.GetOffers().GetUsed())
-		for k := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+		for k := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 			if IsOfferedIndex(k) {
 				w.keepOffered(old, k)
 			}
@@ -82,7 +82,7 @@ func (w restoreTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 
 // samePool translates a pool's ID from the state before a restore (old) to the restored state. Pools are matched by name.
 func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
-	if id == 0 || id == unplaced {
+	if id == 0 || id == unplacedPoolID {
 		return id, true
 	}
 	pool := poolByName(w.txn, poolByID(old.txn, id).GetName())
@@ -93,7 +93,7 @@ func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 // giving out the pool's keys as keystores. It copies the ban from the state that is being replaced (old). It also keeps the
 // record of who last lifted a ban.
 func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
-	for was := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
+	for was := range rowsFrom[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
 		if kept == nil {
 			continue
@@ -115,7 +115,7 @@ func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
 // are compared by their fencing tokens: the higher token marks the later move.
 func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
-	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
 		pool, exists := w.samePool(old, PoolID(was))
 		if k == nil || !exists || IsUnplaced(was) {
@@ -130,14 +130,14 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		movedLater := lastMove.GetFence() > w.pools().lastMove(k).GetFence()
 		if movedLater {
 			// The counts of the pools come from the backup, so the pools that count the key do too.
-			counting := w.pools().lastMove(k).GetFormerPools()
-			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: lastMove.GetFence(), FormerPools: counting})
+			countingPools := w.pools().lastMove(k).GetFormerPools()
+			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: lastMove.GetFence(), FormerPools: countingPools})
 		}
 		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be ordered that way. Take
 		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between
 		// them.
-		movedUnnoted := noRestoreSince && lastMove == nil && w.pools().lastMove(k) == nil
-		if pool != PoolID(k) && (movedLater || movedUnnoted) {
+		movedWithoutRecord := noRestoreSince && lastMove == nil && w.pools().lastMove(k) == nil
+		if pool != PoolID(k) && (movedLater || movedWithoutRecord) {
 			moved[pool] = append(moved[pool], k)
 		}
 	}

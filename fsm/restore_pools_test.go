@@ -18,7 +18,7 @@ func TestRestoreKeepsMoves(t *testing.T) {
 	t.Parallel()
 	for _, movedAt := range []uint32{PoolLevel, SafeguardLevel} {
 		r := newReplicaAt(t, movedAt)
-		keys := r.stock(5)
+		keys := r.addFreeKeys(5)
 		r.ok(remoteIn("", "follows", 1))
 		r.ok(remoteIn("", "loses", 2))
 		r.ask("files", "files", 1)
@@ -30,7 +30,7 @@ func TestRestoreKeepsMoves(t *testing.T) {
 		r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
 		for _, id := range []string{"first", "again"} {
 			r.restoreAndBegin(id, backup)
-			r.requireKeys("a", stateResting, keys[0], keys[1], keys[3], keys[4])
+			r.requireKeys("a", stateQuarantined, keys[0], keys[1], keys[3], keys[4])
 			require.Equal(t, keys[:1], r.keysOf("follows"))
 			require.Equal(t, keys[2:3], r.keysOf("loses"))
 			require.Equal(t, keys[3:4], r.keysOf("files"), "a keystore leaves its pod only with a proof")
@@ -48,7 +48,7 @@ func TestRestoreKeepsMoves(t *testing.T) {
 func TestRestoreOfANewerBackupKeepsItsMoves(t *testing.T) {
 	t.Parallel()
 	lost := newReplica(t)
-	keys := lost.stock(1)
+	keys := lost.addFreeKeys(1)
 	lost.putPool("a")
 	older := snapshot(t, lost.View())
 	lost.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
@@ -56,7 +56,7 @@ func TestRestoreOfANewerBackupKeepsItsMoves(t *testing.T) {
 	r := newReplica(t)
 	r.restoreAndBegin("wrong file", older)
 	r.restoreAndBegin("right file", snapshot(t, lost.View()))
-	r.requireKeys("a", stateResting, keys...)
+	r.requireKeys("a", stateQuarantined, keys...)
 }
 
 func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
@@ -71,7 +71,7 @@ func TestRestoreLiftsNoBanOnKeystores(t *testing.T) {
 
 func TestSharedKeysReturnWithTheConfirmation(t *testing.T) {
 	t.Parallel()
-	for level, state := range map[uint32]fsmpb.KeyState{PoolLevel: stateResting, SafeguardLevel: stateShared} {
+	for level, state := range map[uint32]fsmpb.KeyState{PoolLevel: stateQuarantined, SafeguardLevel: stateShared} {
 		r := newReplicaAt(t, level)
 		key := r.sharedKey()
 		r.restoreAndBegin("first", snapshot(t, r.View()))
@@ -80,14 +80,14 @@ func TestSharedKeysReturnWithTheConfirmation(t *testing.T) {
 		r.requireKeys("s", state, key)
 		require.True(t, r.View().SigningHistory(key).GetUnknown(), "the signer refuses what could conflict")
 		r.putPool("s")
-		r.requireKeys("s", stateResting, key) // Keystores still wait.
+		r.requireKeys("s", stateQuarantined, key) // Keystores still wait.
 	}
 }
 
 func TestRestoreTakesNoPodIntoAPoolThatItNeverHad(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(2)
+	keys := r.addFreeKeys(2)
 	r.putPool("a")
 	r.putPool("b")
 	r.ok(remoteIn("", "p", 2))
@@ -101,7 +101,7 @@ func TestRestoreTakesNoPodIntoAPoolThatItNeverHad(t *testing.T) {
 func TestRequestGrowsWhenAKeyThatARestoreMovedIsRetired(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	keys := r.stock(1)
+	keys := r.addFreeKeys(1)
 	r.putPool("a")
 	r.putPool("b")
 	r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})

@@ -23,7 +23,7 @@ import (
 // keepRevocations runs after the pools of the discarded state (old) were copied, and before the clouds get new generations.
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	order := w.compareAges(backup, old)
-	w.doubtUndatedDisputes(backup.Meta().GetRestore())
+	w.markDisputeAgesUnknown(backup.Meta().GetRestore())
 	w.narrowPools(backup, old, order)
 	later := old.restores().mayHaveSeen(backup)
 	w.narrowClouds(old, order, later)
@@ -31,7 +31,7 @@ func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *e
 	w.tokens().keepSuspensions(old)
 	if !c.GetKeepRemovedKeks() {
 		removed := slices.Concat(c.GetRemovedKeks(), old.meta.GetRestore().GetRemovedKeks(), backup.RemovedKEKs())
-		w.changeRestore().RemovedKeks = slices.Compact(slices.Sorted(slices.Values(removed)))
+		w.mutableRestore().RemovedKeks = slices.Compact(slices.Sorted(slices.Values(removed)))
 	}
 }
 
@@ -40,8 +40,8 @@ func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(
 
 // narrowPools compares each pool with the discarded one of its name. That also counts if the discarded state is another
 // cluster's, because an operator may have applied her present files to the new cluster.
-func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ages) {
-	for _, p := range gather(w.view().Pools()) {
+func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ageComparison) {
+	for _, p := range collectRows(w.view().Pools()) {
 		p = copyPool(p)
 		states := []*View{backup, old.view()}
 		itsAge := order.of(topicPool + p.GetName())
@@ -49,7 +49,7 @@ func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ages) {
 		case was == nil:
 			states = []*View{backup}
 		case poolByName(backup.txn, p.GetName()).GetDeleted() && itsAge != ageLater:
-			w.closeAgain(p, itsAge)
+			w.deletePoolAgain(p, itsAge)
 		case backup.Pool(p.GetName()) == nil:
 			p.Disputed = was.GetDisputed() // keepPools has copied the pool.
 		case itsAge != ageOlder:
@@ -60,8 +60,8 @@ func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ages) {
 	}
 }
 
-// closeAgain handles a pool that the backup has deleted, and that keepPools took for a new one of that name.
-func (w restoreTxn) closeAgain(p *fsmpb.Pool, itsAge age) {
+// deletePoolAgain handles a pool that the backup has deleted, and that keepPools took for a new one of that name.
+func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
 	p.Deleted = itsAge == ageOlder
 	for k := range w.view().Keys(nil) {
 		if PoolID(k) == p.GetId() && k.GetRetiredReason() == "" {
@@ -82,10 +82,10 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	saved := p.GetSettings()
 	original := cmp.Or(p.GetDisputed().GetBackup(), saved)
 	if was.GetDisputed().GetUnordered() {
-		chosen = joinRivals(original, chosen, was.GetDisputed().GetBackup())
+		chosen = mergeRivalVersions(original, chosen, was.GetDisputed().GetBackup())
 	}
 	if unordered && p.GetDisputed() != nil {
-		chosen = joinRivals(original, chosen, p.GetDisputed().GetDiscarded())
+		chosen = mergeRivalVersions(original, chosen, p.GetDisputed().GetDiscarded())
 		deleted = deleted || p.GetDisputed().GetDeleted()
 	}
 	p.Settings = narrowSettings(saved, chosen)
@@ -99,8 +99,8 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	}
 }
 
-// joinRivals makes one version of two, either of which can be the latest. It disagrees with the backup's wherever one of them does.
-func joinRivals(saved, a, b *fsmpb.PoolSettings) *fsmpb.PoolSettings {
+// mergeRivalVersions makes one version of two, either of which can be the latest. It disagrees with the backup's wherever one of them does.
+func mergeRivalVersions(saved, a, b *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	if proto.Equal(b, saved) {
 		return a
 	}
@@ -123,7 +123,7 @@ func narrowSettings(saved, chosen *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	for i := range safe.Descriptor().Fields().Len() {
 		switch f := safe.Descriptor().Fields().Get(i); {
 		case f.Name() == "namespaces":
-			s.Namespaces = matchedByBoth(s.GetNamespaces(), chosen.GetNamespaces())
+			s.Namespaces = wildcardIntersection(s.GetNamespaces(), chosen.GetNamespaces())
 		case sideOf(f) == fsmpb.Side_SIDE_COMMON:
 			keepCommon(safe.Mutable(f).List(), other.Get(f).List())
 		case sideOf(f) == fsmpb.Side_SIDE_STRICTER && other.Has(f):
@@ -151,7 +151,7 @@ func keepCommon(list, other protoreflect.List) {
 // takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer in a namespace that the pool no
 // longer allows. A pod that none of the states had released keeps its keys, as it did when its namespace was removed.
 func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
-	for _, a := range gather(rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)) {
+	for _, a := range collectRows(rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)) {
 		pod := a.GetPod()
 		released := slices.ContainsFunc(states, func(v *View) bool {
 			was := v.Allocation(pod.GetNamespace(), pod.GetName())
@@ -164,7 +164,7 @@ func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 		for _, pubkey := range a.GetKeys() {
 			all[string(pubkey)] = true
 		}
-		w.keys().free(w.pools().takeBack(a, all))
+		w.keys().free(w.pools().takeKeysFromPod(a, all))
 	}
 }
 
@@ -181,7 +181,7 @@ func WithdrawalAddressReverted(p *fsmpb.Pool) bool {
 
 // keepFeeRecipients gives each disputed pool the fee recipient that it had before the restore.
 func (w restoreTxn) keepFeeRecipients() {
-	for _, p := range gather(w.view().Pools()) {
+	for _, p := range collectRows(w.view().Pools()) {
 		if !FeeRecipientReverted(p) {
 			continue
 		}
@@ -195,7 +195,7 @@ func (w restoreTxn) keepFeeRecipients() {
 
 // markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted. If that state is older than the
 // backup, it lacks tokens that nobody has revoked, so only its audit records count.
-func (w restoreTxn) markRevokedTokens(old *entryTxn, order ages, later bool) {
+func (w restoreTxn) markRevokedTokens(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		return
 	}
@@ -205,15 +205,15 @@ func (w restoreTxn) markRevokedTokens(old *entryTxn, order ages, later bool) {
 			recorded[a.GetObject()] = true
 		}
 	}
-	for _, t := range gather(w.view().Tokens("")) {
+	for _, t := range collectRows(w.view().Tokens("")) {
 		topic := topicToken + t.GetId()
 		if order.of(topic) == ageOlder {
 			continue
 		}
 		was := old.view().Token(t.GetId())
 		changed := later || order.onlyDiscarded[topic]
-		gone := was == nil && (changed || recorded[t.GetId()])
-		if gone || was.GetRevoked() || (was != nil && allowsOtherwise(t, was, changed)) {
+		deleted := was == nil && (changed || recorded[t.GetId()])
+		if deleted || was.GetRevoked() || (was != nil && allowsOtherwise(t, was, changed)) {
 			t = proto.CloneOf(t)
 			t.Revoked = true
 			mustInsert(w.txn, tableTokens, t)
@@ -231,7 +231,7 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 
 // mayHaveSeen reports whether this state continues the backup's history, or has replaced a state that may have.
 func (w restoreTxn) mayHaveSeen(backup *View) bool {
-	return w.continues(backup) || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
+	return w.continuesBackup(backup) || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
 }
 
 // RemovedKEKs returns the IDs of the key-encryption keys whose removal a restore has undone. Until they are removed again, their
@@ -243,7 +243,7 @@ func (w restoreTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
 	settles := c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE || c.GetChange() == fsmpb.UpdateKeyring_CHANGE_ADD
 	i := slices.Index(w.meta.GetRestore().GetRemovedKeks(), strings.TrimSuffix(c.GetKey(), ByForce))
 	if settles && i >= 0 {
-		r := w.changeRestore()
+		r := w.mutableRestore()
 		r.RemovedKeks = slices.Delete(r.GetRemovedKeks(), i, i+1)
 	}
 }

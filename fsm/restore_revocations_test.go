@@ -256,7 +256,7 @@ func TestForeseeRestoreChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a")
-	r.stock(1)
+	r.addFreeKeys(1)
 	saved := r.View()
 	r.putPool("a", func(s *fsmpb.PoolSettings) { s.Namespaces = []string{"other"} })
 	before := digest(r.View())

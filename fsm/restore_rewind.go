@@ -21,21 +21,21 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	}
 	w.keepMembership(old)
 	w.dropStaged()
-	for _, r := range gather(lowerBound[*fsmpb.Request](w.txn, tableRequests, nil)) {
+	for _, r := range collectRows(rowsFrom[*fsmpb.Request](w.txn, tableRequests, nil)) {
 		mustDelete(w.txn, tableRequests, r)
 	}
-	for _, k := range gather(lowerBound[*fsmpb.Key](w.txn, tableKeys, nil)) {
+	for _, k := range collectRows(rowsFrom[*fsmpb.Key](w.txn, tableKeys, nil)) {
 		w.rewindKey(k)
 	}
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		w.rewindAllocation(a)
 	}
-	for _, a := range gather(lowerBound[*fsmpb.Account](w.txn, tableAccounts, nil)) {
+	for _, a := range collectRows(rowsFrom[*fsmpb.Account](w.txn, tableAccounts, nil)) {
 		a = proto.CloneOf(a)
 		a.Unsettled = true
 		mustInsert(w.txn, tableAccounts, a)
 	}
-	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
+	for _, t := range collectRows(rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil)) {
 		t = proto.CloneOf(t)
 		t.Suspended = true
 		mustInsert(w.txn, tableTokens, t)
@@ -175,7 +175,7 @@ func (w restoreTxn) rewindAllocation(old *fsmpb.Allocation) {
 // the keys and certificates that the backup has for those clouds. Kubernetes may still have objects from generations that
 // began after the backup. The periodic drift check removes them later.
 func (w restoreTxn) rewindClouds() {
-	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
+	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {
 			continue
 		}

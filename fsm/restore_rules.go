@@ -1,11 +1,11 @@
 package fsm
 
-// fate says what a restore does with a table, or with a field of a table's rows.
-type fate int
+// restorePolicy says what a restore does with a table, or with a field of a table's rows.
+type restorePolicy int
 
 const (
 	// fromBackup data returns to its value in the backup.
-	fromBackup fate = iota + 1
+	fromBackup restorePolicy = iota + 1
 	// fromDiscarded data keeps its value in the running cluster.
 	fromDiscarded
 	// merged data combines both, so that whatever stops signing or paying in either state still does.
@@ -16,17 +16,17 @@ const (
 	dropped
 )
 
-// restoreRule has the fate of a table's rows. If their fields differ in fate, it lists the names of all fields.
+// restoreRule has the policy for a table's rows. If their fields have different policies, it lists the names of all fields.
 type restoreRule struct {
-	rows   fate
-	fields map[fate]string
+	rows   restorePolicy
+	fields map[restorePolicy]string
 }
 
 // restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
 // restore forgets no longer forbids anything. Tests require a rule for every table and field, and compare each restore of the
 // model with the rules. The fields that an operator sets also declare their [fsmpb.Side].
 var restoreRules = map[string]restoreRule{
-	tableMeta: {madeSafe, map[fate]string{
+	tableMeta: {madeSafe, map[restorePolicy]string{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block network seal next_signing_refusal " +
 			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
 		fromDiscarded: "feature_level mark",
@@ -44,7 +44,7 @@ var restoreRules = map[string]restoreRule{
 	tableSuspensions: {rows: merged}, // keepSuspensions
 	tablePersonMarks: {rows: merged}, // keepSuspensions
 
-	tableKeys: {madeSafe, map[fate]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
+	tableKeys: {madeSafe, map[restorePolicy]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",
 		merged:     "state retired_reason retired_detail paused origin adopted",
 		madeSafe:   "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",
@@ -58,7 +58,7 @@ var restoreRules = map[string]restoreRule{
 	tableRemotePods:      {rows: merged}, // keepRemotePods
 	tablePauses:          {rows: merged}, // keepPauses, carryBlocks, carryKeystores
 
-	tableAccounts: {merged, map[fate]string{ // keepAccounts
+	tableAccounts: {merged, map[restorePolicy]string{ // keepAccounts
 		fromBackup: "chain_id genesis_hash address first_nonce next_nonce resumed_nonce given_up unknown_forks",
 		merged:     "stop",
 		madeSafe:   "unsettled",
@@ -71,7 +71,7 @@ var restoreRules = map[string]restoreRule{
 	tableSubmittedExits: {rows: merged}, // keepSubmittedExits
 	tableCredentials:    {rows: fromBackup},
 
-	tablePools: {merged, map[fate]string{ // keepPools, keepKeystoreBans, narrowPools
+	tablePools: {merged, map[restorePolicy]string{ // keepPools, keepKeystoreBans, narrowPools
 		fromBackup: "id name added_terms",
 		merged:     "settings terms counted deleted keystores_allowed_by keystores_allowed_wall_ms disputed",
 	}},

@@ -15,14 +15,14 @@ func TestEveryTableAndFieldHasARestoreRule(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, slices.Sorted(maps.Keys(schema().Tables)), slices.Sorted(maps.Keys(restoreRules)))
 	r := newReplica(t)
-	r.stock(1)
+	r.addFreeKeys(1)
 	r.putPool("a")
 	for table, rule := range restoreRules {
 		if rule.fields == nil {
 			continue
 		}
 		var names []string
-		fields := lowest[proto.Message](r.View().txn, table, indexID).ProtoReflect().Descriptor().Fields()
+		fields := lowestRow[proto.Message](r.View().txn, table, indexID).ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			names = append(names, string(fields.Get(i).Name()))
 		}
@@ -33,10 +33,10 @@ func TestEveryTableAndFieldHasARestoreRule(t *testing.T) {
 
 // requireRestoreRules compares a restored state with the rules that name one source.
 func requireRestoreRules(t require.TestingT, backup, discarded, restored *View) {
-	sources := map[fate]*View{fromBackup: backup, fromDiscarded: discarded, dropped: New().View()}
+	sources := map[restorePolicy]*View{fromBackup: backup, fromDiscarded: discarded, dropped: New().View()}
 	for name, table := range schema().Tables {
 		rule := restoreRules[name]
-		rowsOf := func(v *View) []proto.Message { return gather(lowerBound[proto.Message](v.txn, name, nil)) }
+		rowsOf := func(v *View) []proto.Message { return collectRows(rowsFrom[proto.Message](v.txn, name, nil)) }
 		if source := sources[rule.rows]; source != nil {
 			require.True(t, slices.EqualFunc(rowsOf(source), rowsOf(restored), proto.Equal), "table %s", name)
 		}
@@ -46,8 +46,8 @@ func requireRestoreRules(t require.TestingT, backup, discarded, restored *View) 
 		for _, row := range rowsOf(restored) {
 			_, id, err := table.Indexes[indexID].Indexer.FromObject(row)
 			require.NoError(t, err)
-			requireFields(t, row, first[proto.Message](backup.txn, name, id), rule.fields[fromBackup])
-			requireFields(t, row, first[proto.Message](discarded.txn, name, id), rule.fields[fromDiscarded])
+			requireFields(t, row, rowByID[proto.Message](backup.txn, name, id), rule.fields[fromBackup])
+			requireFields(t, row, rowByID[proto.Message](discarded.txn, name, id), rule.fields[fromDiscarded])
 			requireFields(t, row, row.ProtoReflect().New().Interface(), rule.fields[dropped])
 		}
 	}

@@ -16,7 +16,7 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 	r := restored(t, func(r *replica) {
 		r.describe("p", "up", "r")
 		r.act(instantiate, "p", "up")
-		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: under(1, "x")}}})
+		r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: ciphertextUnder(1, "x")}}})
 	}, nil)
 	r.settled(5)
 	r.confirmRestored(0)
@@ -26,13 +26,13 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 		code Code
 		body proto.Message
 	}{
-		"a key":        {StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(901), Sealed: under(1, "y")}}}},
+		"a key":        {StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "y")}}}},
 		"a kubeconfig": {StaleSeal, &fsmpb.PutObject{Object: testCluster("cp", "another")}},
 		"a cloud's key": {StaleSeal, &fsmpb.InstallCloudKey{
 			Project: "p", Cloud: "up", Generation: generation, Key: testCloudKey(generation),
 		}},
 		"sealed again": {StaleSeal, &fsmpb.Reseal{Records: []*fsmpb.Resealed{{
-			Pubkey: pubkey(900), OldSha256: sumOf(under(1, "x")), Sealed: under(1, "z"),
+			Pubkey: pubkey(900), OldSha256: sumOf(ciphertextUnder(1, "x")), Sealed: ciphertextUnder(1, "z"),
 		}}}},
 		"a keyring": {StaleKeyring, &fsmpb.UpdateKeyring{
 			Sealed: []byte("lost"), Revision: revision, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE, CurrentVersion: 2, OldestVersion: 1,
@@ -55,7 +55,7 @@ func TestSeedOfALostHistory(t *testing.T) {
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	require.Equal(t, Restored(1), r.restoreBackup("a", snapshot(t, r.View()), 1000).Value)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
-	seed := &fsmpb.InstallSeed{Sealed: under(1, "sealed"), Fingerprint: "f"}
+	seed := &fsmpb.InstallSeed{Sealed: ciphertextUnder(1, "sealed"), Fingerprint: "f"}
 	require.ErrorIs(t, r.apply(command(r.term, 1, seed))[0].Err(), Refused(StaleSeal))
 	r.ok(seed)
 }

@@ -34,8 +34,8 @@ func differIn(s fsmpb.Side, a, b protoreflect.Message) bool {
 	return false
 }
 
-// inBoth returns the entries of a that b also has.
-func inBoth(a, b []string) (both []string) {
+// intersection returns the entries of a that b also has.
+func intersection(a, b []string) (both []string) {
 	for _, entry := range a {
 		if slices.Contains(b, entry) {
 			both = append(both, entry)
@@ -44,13 +44,13 @@ func inBoth(a, b []string) (both []string) {
 	return both
 }
 
-// matchedByBoth is [inBoth] for lists in which "*" stands for everything.
-func matchedByBoth(a, b []string) []string {
+// wildcardIntersection is [intersection] for lists in which "*" stands for everything.
+func wildcardIntersection(a, b []string) []string {
 	switch {
 	case slices.Contains(b, "*"):
 		return a
 	case slices.Contains(a, "*"):
 		return b
 	}
-	return inBoth(a, b)
+	return intersection(a, b)
 }

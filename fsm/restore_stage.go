@@ -34,7 +34,7 @@ func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	case n == 0 || n > MaxStagePart:
 		return Result{Refusal: refuseBackupPartInvalid(n, MaxStagePart)}
 	case c.GetRestoreId() == s.GetRestoreId() && c.GetSequence()+1 == s.GetParts() &&
-		bytes.Equal(w.staged(c.GetSequence()).GetData(), c.GetData()):
+		bytes.Equal(w.stagedPart(c.GetSequence()).GetData(), c.GetData()):
 		return Result{}
 	case c.GetSequence() == 0:
 		w.dropStaged()
@@ -69,31 +69,31 @@ func (w restoreTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 }
 
 func (w restoreTxn) dropStaged() {
-	for _, row := range gather(lowerBound[*fsmpb.Staged](w.txn, tableStaging, nil)) {
+	for _, row := range collectRows(rowsFrom[*fsmpb.Staged](w.txn, tableStaging, nil)) {
 		mustDelete(w.txn, tableStaging, row)
 	}
 	w.meta.Staging = nil
 }
 
-func (w restoreTxn) staged(sequence uint32) *fsmpb.Staged {
-	return first[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
+func (w restoreTxn) stagedPart(sequence uint32) *fsmpb.Staged {
+	return rowByID[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
 }
 
 // Staged returns a reader for the uploaded backup.
 func (v *View) Staged() io.Reader {
 	var parts []io.Reader
-	for row := range lowerBound[*fsmpb.Staged](v.txn, tableStaging, nil) {
+	for row := range rowsFrom[*fsmpb.Staged](v.txn, tableStaging, nil) {
 		parts = append(parts, bytes.NewReader(row.GetData()))
 	}
 	return io.MultiReader(parts...)
 }
 
 // checkStaging checks that the uploaded parts are consecutive and match their counters.
-func (c *checker) checkStaging() {
+func (c *invariantChecker) checkStaging() {
 	s := c.meta.GetStaging()
 	n := uint64(0)
 	parts := uint32(0)
-	for row := range lowerBound[*fsmpb.Staged](c.view.txn, tableStaging, nil) {
+	for row := range rowsFrom[*fsmpb.Staged](c.view.txn, tableStaging, nil) {
 		if row.GetSequence() != parts {
 			c.failf("part %d of what is staged stands in the place of %d", row.GetSequence(), parts)
 		}

@@ -127,7 +127,7 @@ const (
 	// A deposit that was never signed gets the present credentials and amount of its pool. Before, it kept those of its plan.
 	unsignedDepositsFollowTheirPool rule = HoldLevel
 	// At the limit of tokens, those that expired first make room for a new one.
-	expiredTokensMakeRoom rule = HoldLevel
+	expiredTokensAreEvicted rule = HoldLevel
 	// The registration of a Kubernetes cluster records which namespaces must outlive their clouds.
 	namespacesCanBeKept rule = HoldLevel
 )

@@ -33,31 +33,31 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 	m := w.meta
 	h := sha256.New()
 	_, _ = h.Write(m.GetRunningHash())
-	numbers(h, w.index, w.term, uint64(len(entry)))
+	hashNumbers(h, w.index, w.term, uint64(len(entry)))
 	_, _ = h.Write(entry)
 	for _, r := range results {
 		code := ""
 		if r.Refusal != nil {
 			code = string(r.Refusal.Code)
 		}
-		numbers(h, uint64(len(code)))
+		hashNumbers(h, uint64(len(code)))
 		_, _ = h.Write([]byte(code))
 		if decisions, ok := r.Value.(SignatureDecisions); ok {
 			hashDecisions(h, decisions)
 		}
 	}
-	numbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(), m.GetNextIndex(), m.GetNextKey(), m.GetNextRequest(),
+	hashNumbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(), m.GetNextIndex(), m.GetNextKey(), m.GetNextRequest(),
 		m.GetNextDeposit(), m.GetNextAudit(), m.GetFirstAudit(), m.GetGeneration())
-	numbers(h, m.GetKeyCounts()...)
-	numbers(h, m.GetDepositCounts()...)
-	if last := auditLogOf(w.txn).by(m.GetNextAudit()); last != nil {
+	hashNumbers(h, m.GetKeyCounts()...)
+	hashNumbers(h, m.GetDepositCounts()...)
+	if last := auditLogOf(w.txn).recordAt(m.GetNextAudit()); last != nil {
 		_, _ = h.Write(last.GetHash())
 	}
 	m.RunningHash = h.Sum(nil)
 }
 
 func hashDecisions(h hash.Hash, list SignatureDecisions) {
-	numbers(h, uint64(len(list)))
+	hashNumbers(h, uint64(len(list)))
 	for _, refusal := range list {
 		code := ""
 		if refusal != nil {
@@ -67,7 +67,7 @@ func hashDecisions(h hash.Hash, list SignatureDecisions) {
 	}
 }
 
-func numbers(h hash.Hash, list ...uint64) {
+func hashNumbers(h hash.Hash, list ...uint64) {
 	b := make([]byte, 0, 8*len(list))
 	for _, n := range list {
 		b = binary.BigEndian.AppendUint64(b, n)

@@ -23,7 +23,7 @@ func (r *replica) mark() *fsmpb.Mark {
 	return r.View().Meta().GetMark()
 }
 
-// tryCheckpoint applies a checkpoint and returns the error of the machine.
+// tryCheckpoint applies a checkpoint and returns the error of the state machine.
 func (r *replica) tryCheckpoint(confirmed *fsmpb.Mark) error {
 	r.t.Helper()
 	r.index++

@@ -46,8 +46,8 @@ const (
 	indexWithoutPod = "alone"
 	// indexRestored has the keys whose Restored flag is set, oldest first.
 	indexRestored = "restored"
-	// indexSealed has the keys and objects that contain a ciphertext, by data key version.
-	indexSealed = "sealed"
+	// indexDataKeyVersion has the keys and objects that contain a ciphertext, by data key version.
+	indexDataKeyVersion = "sealed"
 	// indexUnfilled has the requests that are not blocked and have yet to reserve keys, by pool, oldest first.
 	indexUnfilled = "unfilled"
 	// indexFreeAt has the quarantined allocations that have a proof of termination, ordered by when the quarantine ends.
@@ -68,61 +68,61 @@ const (
 
 func schema() *memdb.DBSchema {
 	return &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{
-		tableMeta:    table(tableMeta, func(*fsmpb.Meta) []byte { return []byte{0} }),
-		tableStatus:  table(tableStatus, func(*fsmpb.DepositStatus) []byte { return []byte{0} }),
-		tableMembers: table(tableMembers, func(m *fsmpb.Member) []byte { return []byte(m.GetNodeId()) }),
-		tableSecrets: table(tableSecrets, func(s *fsmpb.Secret) []byte { return []byte(s.GetName()) }),
-		tableAudit:   table(tableAudit, func(*auditLog) []byte { return []byte{0} }),
+		tableMeta:    newTable(tableMeta, func(*fsmpb.Meta) []byte { return []byte{0} }),
+		tableStatus:  newTable(tableStatus, func(*fsmpb.DepositStatus) []byte { return []byte{0} }),
+		tableMembers: newTable(tableMembers, func(m *fsmpb.Member) []byte { return []byte(m.GetNodeId()) }),
+		tableSecrets: newTable(tableSecrets, func(s *fsmpb.Secret) []byte { return []byte(s.GetName()) }),
+		tableAudit:   newTable(tableAudit, func(*auditLog) []byte { return []byte{0} }),
 		tableTokens:  tokenTable(),
 		tableObjects: objectTable(),
 
 		tableCertificates: certificateTable(),
-		tableSuspensions:  table(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
-		tablePersonMarks:  table(tablePersonMarks, func(m *fsmpb.PersonMark) []byte { return suspensionKey(m.GetEmail(), m.GetSubject()) }),
+		tableSuspensions:  newTable(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
+		tablePersonMarks:  newTable(tablePersonMarks, func(m *fsmpb.PersonMark) []byte { return suspensionKey(m.GetEmail(), m.GetSubject()) }),
 
-		tableSigningHistory: table(tableSigningHistory, (*fsmpb.SigningHistory).GetPubkey,
-			partial(indexAssumed, hasAssumedSource, assumedSourceKey)),
-		tableSigningRefusals: table(tableSigningRefusals, signingRefusalKey,
-			partial(indexOrder, nil, func(r *fsmpb.SigningRefusal) []byte { return orderKey(r.GetSeq()) })),
-		tableRemotePods: table(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },
-			partial(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
+		tableSigningHistory: newTable(tableSigningHistory, (*fsmpb.SigningHistory).GetPubkey,
+			partialIndex(indexAssumed, hasAssumedSource, assumedSourceKey)),
+		tableSigningRefusals: newTable(tableSigningRefusals, signingRefusalKey,
+			partialIndex(indexOrder, nil, func(r *fsmpb.SigningRefusal) []byte { return orderKey(r.GetSeq()) })),
+		tableRemotePods: newTable(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },
+			partialIndex(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
 
-		tablePauses: table(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) },
-			partial(indexFormerHolder, listsPods, formerHolderKey)),
+		tablePauses: newTable(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) },
+			partialIndex(indexFormerHolder, listsPods, formerHolderKey)),
 
-		tableStaging: table(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
+		tableStaging: newTable(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
 
-		tableAccounts: table(tableAccounts, func(a *fsmpb.Account) []byte {
+		tableAccounts: newTable(tableAccounts, func(a *fsmpb.Account) []byte {
 			return accountKey(a.GetChainId(), a.GetAddress())
 		}),
 		tablePools: poolTable(), tableTerms: termsTable(), tablePoolPods: poolPodTable(),
-		tableOffers: table(tableOffers, func(o *fsmpb.Offer) []byte { return offerKey(o.GetPool(), o.GetId()) }),
+		tableOffers: newTable(tableOffers, func(o *fsmpb.Offer) []byte { return offerKey(o.GetPool(), o.GetId()) }),
 
-		tableLastMoves:    table(tableLastMoves, (*fsmpb.LastMove).GetPubkey),
+		tableLastMoves:    newTable(tableLastMoves, (*fsmpb.LastMove).GetPubkey),
 		tableCountedExits: countedExitTable(),
 
-		tableSubmittedExits: table(tableSubmittedExits, (*fsmpb.SubmittedExit).GetPubkey),
-		tableCredentials:    table(tableCredentials, (*fsmpb.ObservedCredentials).GetPubkey),
+		tableSubmittedExits: newTable(tableSubmittedExits, (*fsmpb.SubmittedExit).GetPubkey),
+		tableCredentials:    newTable(tableCredentials, (*fsmpb.ObservedCredentials).GetPubkey),
 
 		tableKeys: keyTable(),
-		tableRequests: rowsWatched(table(
+		tableRequests: rowsWatched(newTable(
 			tableRequests,
 			func(r *fsmpb.Request) []byte { return podKey(r.GetPod().GetNamespace(), r.GetPod().GetName()) },
-			partial(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return inPoolOrder(r.GetPool(), r.GetSeq()) }),
-			partial(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte { return uidKey(r.GetPod()) }),
+			partialIndex(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return inPoolOrder(r.GetPool(), r.GetSeq()) }),
+			partialIndex(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte { return uidKey(r.GetPod()) }),
 		)),
-		tableAllocations: rowsWatched(table(
+		tableAllocations: rowsWatched(newTable(
 			tableAllocations,
 			func(a *fsmpb.Allocation) []byte { return podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()) },
-			partial(indexFreeAt, isQuarantinedWithProof, func(a *fsmpb.Allocation) []byte {
+			partialIndex(indexFreeAt, isQuarantinedWithProof, func(a *fsmpb.Allocation) []byte {
 				return append(orderKey(a.GetFreeAtMs()), orderKey(a.GetFence())...)
 			}),
-			partial(indexUID, (*fsmpb.Allocation).GetRemote, func(a *fsmpb.Allocation) []byte {
+			partialIndex(indexUID, (*fsmpb.Allocation).GetRemote, func(a *fsmpb.Allocation) []byte {
 				return append([]byte(a.GetPod().GetUid()+"\x00"), orderKey(a.GetFence())...)
 			}),
-			partial(indexDue, isDue, poolFenceKey),
-			partial(indexOfPool, func(a *fsmpb.Allocation) bool { return a.GetPool() != 0 }, poolFenceKey),
-			partial(indexLease, isLeased, func(a *fsmpb.Allocation) []byte {
+			partialIndex(indexDue, isDue, poolFenceKey),
+			partialIndex(indexOfPool, func(a *fsmpb.Allocation) bool { return a.GetPool() != 0 }, poolFenceKey),
+			partialIndex(indexLease, isLeased, func(a *fsmpb.Allocation) []byte {
 				return append(orderKey(a.GetLeaseUntilMs()), orderKey(a.GetFence())...)
 			}),
 		)),
@@ -133,14 +133,14 @@ func schema() *memdb.DBSchema {
 
 // depositTable returns the schema of the deposits. Final deposits are stored as [packedDeposit].
 func depositTable() *memdb.TableSchema {
-	t := table(
+	t := newTable(
 		tableDeposits,
 		func(d *fsmpb.Deposit) []byte { return d.GetPubkey() },
-		partial(indexState, isOpen, func(d *fsmpb.Deposit) []byte {
+		partialIndex(indexState, isOpenDeposit, func(d *fsmpb.Deposit) []byte {
 			return append(stateKey(d.GetState()), orderKey(d.GetSeq())...)
 		}),
-		partial(indexSigned, isSigned, signedKey),
-		partial(indexUnpaid, isUnpaid, func(d *fsmpb.Deposit) []byte { return inPoolOrder(d.GetPool(), d.GetSeq()) }),
+		partialIndex(indexSigned, isSigned, signedKey),
+		partialIndex(indexUnpaid, isUnpaid, func(d *fsmpb.Deposit) []byte { return inPoolOrder(d.GetPool(), d.GetSeq()) }),
 	)
 	for name, packed := range map[string]func(*packedDeposit) []byte{
 		indexID: (*packedDeposit).pubkey, indexSigned: (*packedDeposit).signedKey, indexState: nil, indexUnpaid: nil,
@@ -153,28 +153,28 @@ func depositTable() *memdb.TableSchema {
 }
 
 func keyTable() *memdb.TableSchema {
-	return table(
+	return newTable(
 		tableKeys,
 		func(k *fsmpb.Key) []byte { return k.GetPubkey() },
-		partial(indexFree, isUnreservedFree, poolOrdinalKey),
-		partial(indexPaused, isPausedAndFree, poolOrdinalKey),
-		partial(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
-		partial(indexReservedDepositing, isReservedDepositing, poolOrdinalKey),
-		partial(indexDue, quarantineEnds, poolOrdinalKey),
-		partial(indexAwaitsOperator, awaitsOperator, func(k *fsmpb.Key) []byte {
+		partialIndex(indexFree, isUnreservedFree, poolOrdinalKey),
+		partialIndex(indexPaused, isPausedAndFree, poolOrdinalKey),
+		partialIndex(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
+		partialIndex(indexReservedDepositing, isReservedDepositing, poolOrdinalKey),
+		partialIndex(indexDue, quarantineEnds, poolOrdinalKey),
+		partialIndex(indexAwaitsOperator, awaitsOperator, func(k *fsmpb.Key) []byte {
 			return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
 		}),
-		partial(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
-		partial(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
-		partial(indexGenerated, isGenerated, ordinalKey),
-		partial(indexRestored, (*fsmpb.Key).GetRestored, ordinalKey),
-		partial(indexWithoutPod, IsQuarantinedWithoutPod, ordinalKey),
-		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
+		partialIndex(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
+		partialIndex(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
+		partialIndex(indexGenerated, isGenerated, ordinalKey),
+		partialIndex(indexRestored, (*fsmpb.Key).GetRestored, ordinalKey),
+		partialIndex(indexWithoutPod, IsQuarantinedWithoutPod, ordinalKey),
+		partialIndex(indexDataKeyVersion, hasCiphertext, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
-		partial(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
-		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
-		partial(indexKeyFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
+		partialIndex(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
+		partialIndex(indexDepositCheck, lacksDeposit, depositCheckKey),
+		partialIndex(indexKeyFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
 			return append(orderKey(freeAt(k)), ordinalKey(k)...)
 		}),
 	)
@@ -212,7 +212,9 @@ func isQuarantinedWithProof(a *fsmpb.Allocation) bool {
 
 func isLeased(a *fsmpb.Allocation) bool { return a.GetLeaseUntilMs() > 0 && a.GetProof() == nil }
 
-func isOpen(d *fsmpb.Deposit) bool { return d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL }
+func isOpenDeposit(d *fsmpb.Deposit) bool {
+	return d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL
+}
 
 // orderKey encodes a number so that the bytes sort in numerical order.
 func orderKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
@@ -249,7 +251,7 @@ func (x rowIndex[T]) FromObject(raw any) (bool, []byte, error) {
 	return true, x.key(row), nil
 }
 
-func table[T any](name string, id func(T) []byte, more ...*memdb.IndexSchema) *memdb.TableSchema {
+func newTable[T any](name string, id func(T) []byte, more ...*memdb.IndexSchema) *memdb.TableSchema {
 	indexes := map[string]*memdb.IndexSchema{
 		indexID: {Name: indexID, Indexer: rowIndex[T]{key: id}},
 	}
@@ -265,7 +267,7 @@ func rowsWatched(t *memdb.TableSchema) *memdb.TableSchema {
 	return t
 }
 
-func partial[T any](name string, has func(T) bool, key func(T) []byte) *memdb.IndexSchema {
+func partialIndex[T any](name string, has func(T) bool, key func(T) []byte) *memdb.IndexSchema {
 	return &memdb.IndexSchema{
 		Name: name, AllowMissing: true,
 		Indexer: rowIndex[T]{has: has, key: key},

@@ -73,7 +73,7 @@ func describeDeposit(v *View, d *fsmpb.Deposit) phrases {
 		state = "included"
 	}
 	text := phrases{"deposit " + state}
-	wanted := slices.ContainsFunc(gather(v.ToSign()), func(x *fsmpb.Deposit) bool { return bytes.Equal(x.GetPubkey(), d.GetPubkey()) })
+	wanted := slices.ContainsFunc(collectRows(v.ToSign()), func(x *fsmpb.Deposit) bool { return bytes.Equal(x.GetPubkey(), d.GetPubkey()) })
 	text.addIf(wanted, "to be signed")
 	for _, a := range d.GetAttempts() {
 		text = append(text, describeTransaction(a.GetTxHash()))

@@ -20,8 +20,8 @@ const (
 	firstVersion = 1
 	// versionBytes is the length of the big-endian data key version with which every ciphertext begins.
 	versionBytes = 4
-	// maxReseal is the maximum number of ciphertexts in one Reseal command.
-	maxReseal = 512
+	// maxReencrypted is the maximum number of ciphertexts in one Reseal command.
+	maxReencrypted = 512
 	// maxKeyring is the maximum length of the keyring, in bytes.
 	maxKeyring = 256 << 10
 )
@@ -34,7 +34,7 @@ func DataKeyVersion(sealed []byte) uint32 {
 	return binary.BigEndian.Uint32(sealed)
 }
 
-func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
+func hasCiphertext(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 
 // checkCiphertext refuses a ciphertext that was encrypted with an outdated or unknown data key. While the cluster has no
 // keyring, every data key version is accepted.
@@ -58,12 +58,12 @@ func (w sealTxn) checkCiphertext(sealed []byte) *Refusal {
 
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
 func (w sealTxn) checkKeyringRestore(code Code) *Refusal {
-	made := w.cmd.GetKeyringRestore()
+	createdAtRestore := w.cmd.GetKeyringRestore()
 	now := w.meta.GetRestore().GetNumber()
-	if made == now {
+	if createdAtRestore == now {
 		return nil
 	}
-	refusal := refuseKeyringRestored(made, now)
+	refusal := refuseKeyringRestored(createdAtRestore, now)
 	refusal.Code = code
 	return refusal
 }
@@ -106,8 +106,8 @@ func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 // countAllCiphertexts counts the ciphertexts per data key version. It is needed for snapshots from older program versions,
 // which did not store these counts.
 func countAllCiphertexts(txn *memdb.Txn) {
-	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
-	if meta.GetSeal() != nil || first[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
+	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
+	if meta.GetSeal() != nil || rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
 		return
 	}
 	meta = proto.CloneOf(meta)
@@ -123,16 +123,16 @@ func countAllCiphertexts(txn *memdb.Txn) {
 // allCiphertexts iterates over everything that data keys encrypt.
 func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if s := first[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed)); s != nil && !yield(s.GetSealed()) {
+		if s := rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretSeed)); s != nil && !yield(s.GetSealed()) {
 			return
 		}
-		for k := range rows[*fsmpb.Key](txn, tableKeys, indexSealed) {
+		for k := range rows[*fsmpb.Key](txn, tableKeys, indexDataKeyVersion) {
 			if !yield(k.GetSealed()) {
 				return
 			}
 		}
-		for o := range rows[*fsmpb.Object](txn, tableObjects, indexSealed) {
-			if !yield(sealedIn(o)) {
+		for o := range rows[*fsmpb.Object](txn, tableObjects, indexDataKeyVersion) {
+			if !yield(ciphertextOf(o)) {
 				return
 			}
 		}
@@ -207,14 +207,14 @@ func (w sealTxn) oldestInUse() uint32 {
 	return w.meta.GetSeal().GetCurrentVersion()
 }
 
-// Resealed is the result of a Reseal command. It counts the ciphertexts that were replaced.
+// Resealed is the result of a Reseal command, which stores re-encrypted secrets. It counts the ciphertexts that were replaced.
 type Resealed int
 
-// reseal stores secrets that the leader has re-encrypted with the current data key. It skips a secret whose ciphertext has
+// storeReencrypted stores secrets that the leader has re-encrypted with the current data key. It skips a secret whose ciphertext has
 // changed since the leader read it, so repeating the command is safe.
-func (w sealTxn) reseal(c *fsmpb.Reseal) Result {
-	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
-		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
+func (w sealTxn) storeReencrypted(c *fsmpb.Reseal) Result {
+	if n := len(c.GetRecords()); n == 0 || n > maxReencrypted {
+		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReencrypted)}
 	}
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return Result{Refusal: refusal}
@@ -223,13 +223,13 @@ func (w sealTxn) reseal(c *fsmpb.Reseal) Result {
 		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentVersion() || w.secret(SecretKeyring) == nil {
 			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentVersion())}
 		}
-		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxSealedKey {
+		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxEncryptedKeyBytes {
 			return Result{Refusal: refuseCiphertextInvalid(len(r.GetSealed()))}
 		}
 	}
 	done := 0
 	for _, r := range c.GetRecords() {
-		if w.resealOne(r) {
+		if w.storeReencryptedSecret(r) {
 			done++
 		}
 	}
@@ -240,7 +240,7 @@ func (w sealTxn) reseal(c *fsmpb.Reseal) Result {
 	return Result{Value: Resealed(done)}
 }
 
-func (w sealTxn) resealOne(r *fsmpb.Resealed) bool {
+func (w sealTxn) storeReencryptedSecret(r *fsmpb.Resealed) bool {
 	same := func(old []byte) bool {
 		sum := sha256.Sum256(old)
 		return len(old) > 0 && bytes.Equal(sum[:], r.GetOldSha256())
@@ -254,10 +254,10 @@ func (w sealTxn) resealOne(r *fsmpb.Resealed) bool {
 		return true
 	}
 	if r.GetProvider() != "" {
-		return w.clouds().resealProvider(r, same)
+		return w.clouds().storeReencryptedProvider(r, same)
 	}
 	if r.GetKubernetesCluster() != "" || r.GetCloud() != "" {
-		return w.resealObject(r, same)
+		return w.storeReencryptedObject(r, same)
 	}
 	old := w.key(r.GetPubkey())
 	if !same(old.GetSealed()) {
@@ -269,8 +269,8 @@ func (w sealTxn) resealOne(r *fsmpb.Resealed) bool {
 	return true
 }
 
-// resealObject replaces the ciphertext of a Kubernetes cluster or a logical cloud.
-func (w sealTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
+// storeReencryptedObject replaces the ciphertext of a Kubernetes cluster or a logical cloud.
+func (w sealTxn) storeReencryptedObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
 	kind := kindCluster
 	names := r.GetKubernetesCluster()
 	if names == "" {
@@ -282,7 +282,7 @@ func (w sealTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
 	if cloud, generation, ofUser := strings.Cut(name, "/"); ofUser {
 		old = w.clouds().object(kindUserKey, parent, cloud, generation)
 	}
-	if old == nil || !same(sealedIn(old)) {
+	if old == nil || !same(ciphertextOf(old)) {
 		return false
 	}
 	o := proto.CloneOf(old)
@@ -302,7 +302,7 @@ func (w sealTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
 // data key comes first.
 func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
-		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexSealed) {
+		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexDataKeyVersion) {
 			if DataKeyVersion(k.GetSealed()) >= version || !yield(k) {
 				return
 			}
@@ -311,7 +311,7 @@ func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 }
 
 // checkCiphertexts checks the number of ciphertexts per data key version.
-func (c *checker) checkCiphertexts() {
+func (c *invariantChecker) checkCiphertexts() {
 	s := c.meta.GetSeal()
 	count := make(map[uint32]uint64)
 	for sealed := range allCiphertexts(c.view.txn) {
@@ -339,7 +339,7 @@ const (
 )
 
 func (w sealTxn) secret(name string) *fsmpb.Secret {
-	return first[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
+	return rowByID[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
 }
 
 // putSecret stores an encrypted secret, and updates the count of ciphertexts per data key version.

@@ -21,20 +21,20 @@ const (
 // keyring returns a change of the keyring that matches the state, except for the arguments.
 func (r *replica) keyring(current, oldest uint32, change fsmpb.UpdateKeyring_Change) *fsmpb.UpdateKeyring {
 	return &fsmpb.UpdateKeyring{
-		Sealed: under(current, "keyring"), Revision: r.View().Meta().GetSeal().GetRevision(),
+		Sealed: ciphertextUnder(current, "keyring"), Revision: r.View().Meta().GetSeal().GetRevision(),
 		CurrentVersion: current, OldestVersion: oldest, Change: change,
 	}
 }
 
-func anew(old []byte, term uint32) *fsmpb.Resealed {
-	return &fsmpb.Resealed{OldSha256: sumOf(old), Sealed: under(term, "anew")}
+func reencrypted(old []byte, term uint32) *fsmpb.Resealed {
+	return &fsmpb.Resealed{OldSha256: sumOf(old), Sealed: ciphertextUnder(term, "anew")}
 }
 
 // A data key cannot be dropped while it is in use.
 func TestRotation(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(1), Sealed: under(1, "k")}}})
+	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, "k")}}})
 	r.ok(&fsmpb.Tick{ElapsedMs: 5000})
 	r.ok(r.keyring(2, 1, rotate))
 	s := r.View().Meta().GetSeal()
@@ -45,8 +45,8 @@ func TestRotation(t *testing.T) {
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
 	seed := r.View().Secret(SecretSeed).GetSealed()
 	key := r.View().Key(pubkey(1)).GetSealed()
-	newSeed := anew(seed, 2)
-	newKey := anew(key, 2)
+	newSeed := reencrypted(seed, 2)
+	newKey := reencrypted(key, 2)
 	newKey.Pubkey = pubkey(1)
 	newSeed.Secret = SecretSeed
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}))
@@ -55,14 +55,14 @@ func TestRotation(t *testing.T) {
 	require.Equal(t, "f", r.View().Secret(SecretSeed).GetFingerprint())
 	require.Empty(t, collect(r.View().EncryptedBelow(2)))
 
-	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: under(1, "late")}}}) // version 1 still exists
+	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "late")}}}) // version 1 still exists
 	require.Len(t, collect(r.View().EncryptedBelow(2)), 1)
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
-	late := anew(under(1, "late"), 2)
+	late := reencrypted(ciphertextUnder(1, "late"), 2)
 	late.Pubkey = pubkey(2)
 	r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{late}})
 	r.ok(r.keyring(2, 2, prune))
-	r.refused(StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(3), Sealed: under(1, "too late")}}})
+	r.refused(StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(3), Sealed: ciphertextUnder(1, "too late")}}})
 	require.Len(t, r.View().Meta().GetSeal().GetVersions(), 1)
 }
 
@@ -106,20 +106,20 @@ func TestResealIsRefused(t *testing.T) {
 		want    Code
 	}{
 		"nothing":    {nil, Invalid},
-		"too many":   {make([]*fsmpb.Resealed, maxReseal+1), Invalid},
-		"next term":  {[]*fsmpb.Resealed{anew(seed, 2)}, StaleSeal},
+		"too many":   {make([]*fsmpb.Resealed, maxReencrypted+1), Invalid},
+		"next term":  {[]*fsmpb.Resealed{reencrypted(seed, 2)}, StaleSeal},
 		"no term":    {[]*fsmpb.Resealed{{Secret: SecretSeed, OldSha256: sumOf(seed)}}, StaleSeal},
-		"large key":  {[]*fsmpb.Resealed{{Pubkey: pubkey(1), Sealed: under(1, string(make([]byte, maxSealedKey)))}}, Invalid},
-		"the second": {[]*fsmpb.Resealed{anew(seed, 1), anew(seed, 2)}, StaleSeal},
+		"large key":  {[]*fsmpb.Resealed{{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, string(make([]byte, maxEncryptedKeyBytes)))}}, Invalid},
+		"the second": {[]*fsmpb.Resealed{reencrypted(seed, 1), reencrypted(seed, 2)}, StaleSeal},
 	} {
 		t.Log(name)
 		r.refused(tc.want, &fsmpb.Reseal{Records: tc.records})
 	}
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{
-		{Secret: SecretKeyring, OldSha256: sumOf(r.View().Secret(SecretKeyring).GetSealed()), Sealed: under(1, "x")},
-		{Pubkey: pubkey(77), OldSha256: sumOf(nil), Sealed: under(1, "x")},
-		{Secret: SecretSeed, OldSha256: sumOf([]byte("other")), Sealed: under(1, "x")},
-		{Sealed: under(1, "x")},
+		{Secret: SecretKeyring, OldSha256: sumOf(r.View().Secret(SecretKeyring).GetSealed()), Sealed: ciphertextUnder(1, "x")},
+		{Pubkey: pubkey(77), OldSha256: sumOf(nil), Sealed: ciphertextUnder(1, "x")},
+		{Secret: SecretSeed, OldSha256: sumOf([]byte("other")), Sealed: ciphertextUnder(1, "x")},
+		{Sealed: ciphertextUnder(1, "x")},
 	}}), "neither the keyring, nor what is not there, nor what has changed")
 }
 
@@ -128,7 +128,7 @@ func TestLateKeyring(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{})
-	r.ok(&fsmpb.InstallSeed{Sealed: under(9, "s"), Fingerprint: "f"})
+	r.ok(&fsmpb.InstallSeed{Sealed: ciphertextUnder(9, "s"), Fingerprint: "f"})
 	r.refused(KeyringExists, &fsmpb.InstallKeyring{Sealed: []byte("k")})
 }
 
@@ -183,13 +183,13 @@ func drawReseal(t *rapid.T, w *stateCopy) proto.Message {
 	term := w.meta.GetSeal().GetCurrentVersion() - uint32(rapid.SampledFrom([]int{0, 0, 0, 0, 1}).Draw(t, "back"))
 	c := &fsmpb.Reseal{}
 	if w.seed != nil && oneIn(t, 2, "seed") {
-		r := anew(w.seed.GetSealed(), term)
+		r := reencrypted(w.seed.GetSealed(), term)
 		r.Secret = SecretSeed
 		c.Records = append(c.Records, r)
 	}
 	for _, pubkey := range slices.Sorted(maps.Keys(w.keys)) {
 		if k := w.keys[pubkey]; k.GetImported() && rapid.Bool().Draw(t, "reseal") {
-			r := anew(k.GetSealed(), term)
+			r := reencrypted(k.GetSealed(), term)
 			r.Pubkey = k.GetPubkey()
 			if oneIn(t, 8, "changed") {
 				r.OldSha256 = sumOf(nil)

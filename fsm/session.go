@@ -33,7 +33,7 @@ func (w clusterTxn) tick(t *fsmpb.Tick) Result {
 	w.keys().expireCountedExits()
 	w.keys().endLeases()
 	for {
-		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexFreeAt)
+		a := lowestRow[*fsmpb.Allocation](w.txn, tableAllocations, indexFreeAt)
 		if a == nil || a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			break
 		}
@@ -48,7 +48,7 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 	if m.GetNodeId() == "" || m.GetRaftAddress() == "" {
 		return Result{Refusal: refuseMemberIncomplete()}
 	}
-	old := first[*fsmpb.Member](w.txn, tableMembers, []byte(m.GetNodeId()))
+	old := rowByID[*fsmpb.Member](w.txn, tableMembers, []byte(m.GetNodeId()))
 	if proto.Equal(old, m) {
 		return Result{}
 	}
@@ -59,7 +59,7 @@ func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 
 func (w clusterTxn) removeMember(c *fsmpb.RemoveMember) Result {
 	id := c.GetNodeId()
-	m := first[*fsmpb.Member](w.txn, tableMembers, []byte(id))
+	m := rowByID[*fsmpb.Member](w.txn, tableMembers, []byte(id))
 	if m == nil {
 		return Result{}
 	}

@@ -41,7 +41,7 @@ import (
 //	absent, known  unknown  An EIP-3076 file is imported.                          importHistory
 //	absent, known  unknown  The key returns, is exported again, or ran elsewhere.  markHistoryUnknown
 //	known          unknown  A backup is restored.                                  rewindHistories
-//	unknown        known    The key is asked to sign a new message.                decideAfterOthers
+//	unknown        known    The key is asked to sign a new message.                decideAfterOtherSigners
 //
 // The last transition first raises the history to a watermark: the end of the epoch in which the
 // other party was proven to have stopped. It also assumes a source epoch, because waiting alone
@@ -160,7 +160,7 @@ func (w signingTxn) decideSignature(
 	case next == nil && refusal == nil:
 		// The key has signed this very message before.
 	case h.GetUnknown() && w.follows(watermarksFollowProofs):
-		next, refusal = w.decideAfterOthers(h, r, c)
+		next, refusal = w.decideAfterOtherSigners(h, r, c)
 	case h.GetUnknown():
 		next, refusal = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
 	case w.follows(conflictsAreExplained):
@@ -184,13 +184,13 @@ func decideMessage(
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOthers decides whether a key may sign a message after another party may have used the
+// decideAfterOtherSigners decides whether a key may sign a message after another party may have used the
 // key. It first sets a low watermark in the key's signing history, and then checks the message
 // against that history.
 //
 // The current slot is the request's slot or the leader's slot, whichever is later. If those two
 // slots differ by more than an epoch, one clock is wrong, and nothing is stored.
-func (w signingTxn) decideAfterOthers(
+func (w signingTxn) decideAfterOtherSigners(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
 	slot := max(r.GetAttestationSlot(), r.GetBlock().GetSlot())
@@ -199,7 +199,7 @@ func (w signingTxn) decideAfterOthers(
 	if max(slot, present)-min(slot, present) > length {
 		return nil, refuseSigningClocksDiffer(slot, present)
 	}
-	raised := w.afterOthers(h, ChainTime{
+	raised := w.historyAfterOtherSigners(h, ChainTime{
 		Slot:          max(slot, present),
 		SlotsPerEpoch: length,
 		SlotMS:        c.GetSlotMs(),
@@ -209,15 +209,15 @@ func (w signingTxn) decideAfterOthers(
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// afterOthers returns an unknown history with a low watermark at the end of the epoch in which the
+// historyAfterOtherSigners returns an unknown history with a low watermark at the end of the epoch in which the
 // other party was proven to have stopped. If that was before genesis, the party can have signed
 // nothing, and no watermark is needed.
 //
 // That epoch is not computed from the proof's timestamp, because the clock may have been wrong.
 // Instead, the time that has passed since the proof is subtracted from the current slot, and a
 // margin is added.
-func (w signingTxn) afterOthers(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.SigningHistory {
-	stoppedForMS := w.sinceOthersStopped(w.key(h.GetPubkey()))
+func (w signingTxn) historyAfterOtherSigners(h *fsmpb.SigningHistory, now ChainTime) *fsmpb.SigningHistory {
+	stoppedForMS := w.msSinceOtherSignersStopped(w.key(h.GetPubkey()))
 	last := slotBefore(now.Slot+unknownMarginSlots, stoppedForMS, now.SlotMS)
 	if w.follows(restoresEndInABarrier) {
 		last = max(last, restoreEnd(w.meta, now))
@@ -256,11 +256,11 @@ func slotBefore(slot, ms, slotMS uint64) int64 {
 	return int64(slot - passed) //nolint:gosec // slots are far below 2^63
 }
 
-// sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have
+// msSinceOtherSignersStopped returns how many milliseconds ago the key's previous signer was proven to have
 // stopped, or 0 if that is unknown. Wall clocks can be wrong and cluster time advances in steps, so
 // it measures with both and returns the shorter time. That is the safe choice, because it leads to
 // a later watermark.
-func (w signingTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
+func (w signingTxn) msSinceOtherSignersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
 	byWall := w.cmd.GetWallMs() - max(k.GetProvenWallMs(), restore.GetConfirmedWallMs())
@@ -275,16 +275,16 @@ func (w signingTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 // an attestation without a signing root in the history. It comes from an import, or was set as a
 // precaution.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
-	asked := r.GetAttestation()
+	requested := r.GetAttestation()
 	last := h.GetAttestation()
 	switch {
 	case refusal == nil, refusal.Code == LowWatermark:
-	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
+	case requested == nil && len(h.GetBlock().GetSigningRoot()) == 0:
 		return refuseBlockBelowWatermark(
 			h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
-	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
+	case requested != nil && len(last.GetSigningRoot()) == 0 && requested.GetSource() <= requested.GetTarget():
 		return refuseAttestationBelowWatermark(
-			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), LowestSource(h), last.GetTarget())
+			h.GetPubkey(), requested.GetSource(), requested.GetTarget(), LowestSource(h), last.GetTarget())
 	}
 	return refusal
 }
@@ -292,7 +292,7 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 // signingHistory returns the history of a key. If none is stored, it returns an empty history that
 // is marked unknown.
 func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
-	if h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
+	if h := rowByID[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
 		return h
 	}
 	return &fsmpb.SigningHistory{Pubkey: pubkey, Unknown: true}
@@ -302,13 +302,13 @@ func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 // code. The rate limit for refusals applies. Allowed signatures are not audited.
 func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
-	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
+	if rowByID[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
 		return
 	}
 	w.meta.NextSigningRefusal++
 	row.Seq = w.meta.GetNextSigningRefusal()
 	mustInsert(w.txn, tableSigningRefusals, row)
-	oldest := lowest[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, indexOrder)
+	oldest := lowestRow[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, indexOrder)
 	if row.GetSeq()-oldest.GetSeq() >= maxSigningRefusals {
 		mustDelete(w.txn, tableSigningRefusals, oldest)
 	}
@@ -316,7 +316,7 @@ func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *R
 		w.meta.AuditLeftOut++
 		return
 	}
-	w.append(&fsmpb.Audit{
+	w.appendAuditRecord(&fsmpb.Audit{
 		Version: audit.Version,
 		Term:    w.term,
 		Action:  auditaction.KeySign.Name(),
@@ -333,7 +333,7 @@ func signingRefusalKey(r *fsmpb.SigningRefusal) []byte {
 
 // SigningHistory returns what the key signed last, or nil if the state has no history for it.
 func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
-	return first[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
+	return rowByID[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
 }
 
 // RefuseSigner asks the gate whether the pod may use the key through the remote signer, for a
@@ -372,7 +372,7 @@ func (v *View) ForeseeSignature(
 		Code:   string(refusal.Code),
 	})
 	return refusal, refusal.Code == LostRace ||
-		first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
+		rowByID[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
 }
 
 // RemotePods returns the pods with this UID that have an allocation with the remote signer, or are

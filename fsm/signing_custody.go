@@ -27,7 +27,7 @@ func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 	if r := w.request(c.GetPod()); r.GetPod().GetUid() == c.GetPod().GetUid() && r.GetRemote() != c.remote {
 		return refuseCustodyDiffers(c.GetPod().FullName(), r.GetRemote())
 	}
-	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
+	if !c.remote && rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
 		return refuseCustodyWasRemote(c.GetPod().FullName(), c.GetPod().GetUid())
 	}
 	if c.remote && w.follows(remoteUIDsAreUnique) {
@@ -61,19 +61,19 @@ const maxRemotePods = 100_000
 
 // rememberRemote records that a pod has used the remote signer, so that it gets no keystores even after its allocation has ended.
 func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
-	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) || rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
 	w.meta.NextRemotePod++
 	mustInsert(w.txn, tableRemotePods, &fsmpb.RemotePod{Seq: w.meta.GetNextRemotePod(), Pod: a.GetPod()})
-	if oldest := lowest[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder); w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
+	if oldest := lowestRow[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder); w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
 		mustDelete(w.txn, tableRemotePods, oldest)
 	}
 }
 
 // wasRemote reports whether a pod with this namespace and name is remembered as a user of the remote signer.
 func (w signingTxn) wasRemote(name string) bool {
-	for r := range lowerBound[*fsmpb.RemotePod](w.txn, tableRemotePods, nil) {
+	for r := range rowsFrom[*fsmpb.RemotePod](w.txn, tableRemotePods, nil) {
 		if r.GetPod().FullName() == name {
 			return true
 		}
@@ -92,7 +92,7 @@ func uidKey(p *fsmpb.Pod) []byte {
 // before. If the pod gets a keystore, it sets Unknown on any existing history, because the cluster will not see what the pod
 // signs.
 func (w signingTxn) beginCustody(k *fsmpb.Key, remote bool) {
-	h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
+	h := rowByID[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
 	case h == nil && remote:
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(w.meta, k)}
@@ -121,7 +121,7 @@ func remoteProof() *fsmpb.Proof {
 // lack recent signatures, but the restore has flagged every signing history as incomplete (Unknown). So the signer refuses
 // anything that could conflict with those signatures. It returns the keys.
 func (w signingTxn) resumeRemote() (pubkeys [][]byte) {
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetRemote() && a.GetProof() == nil {
 			pubkeys = append(pubkeys, w.keys().resumeHolding(a).GetKeys()...)
 		}
@@ -132,13 +132,13 @@ func (w signingTxn) resumeRemote() (pubkeys [][]byte) {
 // rewindHistories preserves slashing protection across a restore. It merges the signing histories of old, the state that is
 // being replaced, into those from the backup. Signatures may still be missing, so it sets Unknown on every history.
 func (w signingTxn) rewindHistories(old *entryTxn) {
-	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)
 		h.Unknown = true
 		h.OutsideBound = nil
 		mustInsert(w.txn, tableSigningHistory, h)
 	}
-	for h := range lowerBound[*fsmpb.SigningHistory](old.txn, tableSigningHistory, nil) {
+	for h := range rowsFrom[*fsmpb.SigningHistory](old.txn, tableSigningHistory, nil) {
 		h = mergeHistory(w.signingHistory(h.GetPubkey()), h)
 		h.Unknown = true
 		mustInsert(w.txn, tableSigningHistory, h)

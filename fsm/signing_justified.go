@@ -71,16 +71,16 @@ func (w signingTxn) noteOutsideSigner(h *fsmpb.SigningHistory) {
 	h.OutsideBound = nil
 }
 
-// boundOutside returns the history with a confirmation for the key's signers outside the cluster,
+// historyWithOutsideBound returns the history with a confirmation for the key's signers outside the cluster,
 // or nil if the key needs none. A pod may hold the keystore, because they stopped before it got it.
-func (w signingTxn) boundOutside(
+func (w signingTxn) historyWithOutsideBound(
 	k *fsmpb.Key, h *fsmpb.SigningHistory, bound *fsmpb.SourceBound, now ChainTime,
 ) (*fsmpb.SigningHistory, *Refusal) {
-	stopped := w.othersHaveStopped(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
+	stopped := w.otherSignersHaveStopped(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
 	if !stopped || w.view().OutsideSource(k.GetPubkey()) <= bound.GetJustifiedEpoch() {
 		return nil, nil
 	}
-	watermark := w.afterOthers(&fsmpb.SigningHistory{Pubkey: k.GetPubkey()}, now)
+	watermark := w.historyAfterOtherSigners(&fsmpb.SigningHistory{Pubkey: k.GetPubkey()}, now)
 	if epoch := watermark.GetAttestation().GetTarget(); bound.GetHeadEpoch() < epoch {
 		return nil, refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
 	}
@@ -144,7 +144,7 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 // forgetFormerJustified deletes the former record, and the confirmations that limit it.
 func (w signingTxn) forgetFormerJustified() {
 	w.meta.FormerJustified = 0
-	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
+	for _, h := range collectRows(rowsFrom[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		if h.GetOutsideBound() != nil {
 			w.dropSourceBound(h.GetPubkey())
 		}

@@ -104,12 +104,12 @@ func pauseKey(t *fsmpb.PauseTarget) []byte {
 
 // Pauses iterates over all pauses, the widest scope first.
 func (v *View) Pauses() iter.Seq[*fsmpb.Pause] {
-	return lowerBound[*fsmpb.Pause](v.txn, tablePauses, nil)
+	return rowsFrom[*fsmpb.Pause](v.txn, tablePauses, nil)
 }
 
 // Pause returns the pause of exactly this target, or nil if there is none.
 func (v *View) Pause(t *fsmpb.PauseTarget) *fsmpb.Pause {
-	return first[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
+	return rowByID[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
 }
 
 // PauseOf returns the narrowest pause that stops the pod from signing with the key, or nil if there is none. The pod may be nil.
@@ -118,7 +118,7 @@ func (v *View) PauseOf(p *fsmpb.Pod, k *fsmpb.Key) *fsmpb.Pause {
 }
 
 func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
-	if lowest[*fsmpb.Pause](txn, tablePauses, indexID) == nil {
+	if lowestRow[*fsmpb.Pause](txn, tablePauses, indexID) == nil {
 		return nil
 	}
 	v := &View{txn: txn}
@@ -234,7 +234,7 @@ func keystoreReason(pod *fsmpb.Pod, when string) string {
 // an import of the key, because the confirmations for those do not name the pod.
 func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fsmpb.Pause_Block) {
 	present := w.view().Pause(key)
-	if lists(present, pod) {
+	if pauseListsPod(present, pod) {
 		return
 	}
 	byRestore := block == fsmpb.Pause_BLOCK_IN_POD
@@ -307,7 +307,7 @@ func (w signingTxn) markPausedKey(t *fsmpb.PauseTarget) {
 // markPausedKeys updates the Paused field of every key that is paused individually. That is needed after a restore, and for
 // pauses that were created before [pausedKeysAreSetAside].
 func (w signingTxn) markPausedKeys() {
-	for _, p := range gather(w.view().Pauses()) {
+	for _, p := range collectRows(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())
 	}
 }
@@ -357,7 +357,7 @@ func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence st
 	w.record(auditaction.SigningResume, TargetName(p.GetTarget()), detail)
 }
 
-func (c *checker) checkPauses() {
+func (c *invariantChecker) checkPauses() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	for k := range c.view.Keys(nil) {
 		if k.GetPaused() != w.signing().hasOwnPause(k) {

@@ -14,7 +14,7 @@ func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequ
 		return nil
 	}
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
-	if first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, signingRefusalKey(row)) == nil {
+	if rowByID[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, signingRefusalKey(row)) == nil {
 		return nil
 	}
 	return refusal

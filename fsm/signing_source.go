@@ -150,14 +150,14 @@ func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.Si
 		if signed := h.GetAttestation().GetSource(); signed > bound.GetJustifiedEpoch() {
 			return nil, counts, refuseChainDisproved(k.GetPubkey(), signed, bound.GetJustifiedEpoch())
 		}
-		next, tooEarly := w.boundKey(k, bound, now)
+		next, tooEarly := w.confirmedHistory(k, bound, now)
 		switch {
 		case tooEarly != nil:
 			early = tooEarly
 		case next != nil:
 			counts.Lowered++
 			bounded = append(bounded, next)
-		case w.othersHaveStopped(k):
+		case w.otherSignersHaveStopped(k):
 			counts.Unaffected++
 		default:
 			counts.LeftOut++
@@ -166,20 +166,20 @@ func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.Si
 	return bounded, counts, early
 }
 
-// boundKey returns the key's history after a confirmation, or nil if it stays as it is.
-func (w signingTxn) boundKey(
+// confirmedHistory returns the key's history after a confirmation, or nil if it stays as it is.
+func (w signingTxn) confirmedHistory(
 	k *fsmpb.Key, bound *fsmpb.SourceBound, now ChainTime,
 ) (*fsmpb.SigningHistory, *Refusal) {
 	h := w.signingHistory(k.GetPubkey())
 	watermark := w.nextWatermark(k, now)
-	if !w.othersHaveStopped(k) || watermark.GetAssumedSource() <= bound.GetJustifiedEpoch() {
-		return w.boundOutside(k, h, bound, now)
+	if !w.otherSignersHaveStopped(k) || watermark.GetAssumedSource() <= bound.GetJustifiedEpoch() {
+		return w.historyWithOutsideBound(k, h, bound, now)
 	}
 	if epoch := watermark.GetAttestation().GetTarget(); bound.GetHeadEpoch() < epoch {
 		return nil, refuseChainHeadEarly(k.GetPubkey(), epoch, bound.GetHeadEpoch())
 	}
-	lowered := boundSource(h, bound)
-	both, refusal := w.boundOutside(k, lowered, bound, now)
+	lowered := withSourceBound(h, bound)
+	both, refusal := w.historyWithOutsideBound(k, lowered, bound, now)
 	return cmp.Or(both, lowered), refusal
 }
 
@@ -221,8 +221,8 @@ func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *
 	return keys, nil
 }
 
-// othersHaveStopped reports whether the key is in use or about to be, and all its signers but the remote signer have stopped.
-func (w signingTxn) othersHaveStopped(k *fsmpb.Key) bool {
+// otherSignersHaveStopped reports whether the key is in use or about to be, and all its signers but the remote signer have stopped.
+func (w signingTxn) otherSignersHaveStopped(k *fsmpb.Key) bool {
 	confirmedStopped := IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !IsContradicted(k)
 	return confirmedStopped || k.GetState() == fsmpb.KeyState_KEY_STATE_FREE || w.view().IsWithSigner(k)
 }
@@ -234,12 +234,12 @@ func (w signingTxn) nextWatermark(k *fsmpb.Key, now ChainTime) *fsmpb.SigningHis
 	case h == nil && neverSigned(w.meta, k):
 		return nil
 	case h == nil, h.GetUnknown():
-		return w.afterOthers(w.signingHistory(k.GetPubkey()), now)
+		return w.historyAfterOtherSigners(w.signingHistory(k.GetPubkey()), now)
 	}
 	return h
 }
 
-func boundSource(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.SigningHistory {
+func withSourceBound(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	setAssumedSource(next, min(h.GetAssumedSource(), bound.GetJustifiedEpoch()))
 	if h.GetUnknown() {
@@ -258,8 +258,8 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 }
 
 // checkAssumedSources checks that only a watermark has an assumed source, and that only a history without one has a bound.
-func (c *checker) checkAssumedSources() {
-	for h := range lowerBound[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
+func (c *invariantChecker) checkAssumedSources() {
+	for h := range rowsFrom[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
 		last := h.GetAttestation()
 		if assumed := h.GetAssumedSource(); assumed > 0 && (assumed <= last.GetSource() || assumed >= last.GetTarget()) {
 			c.failf("key %x has the assumed source %d beside the attestation %v", h.GetPubkey(), assumed, last)

@@ -29,7 +29,7 @@ func (m *StateMachine) Restore(in io.Reader) error {
 	s := newStore()
 	txn := s.db.Txn(true)
 	defer txn.Abort()
-	if err := restore(txn, in); err != nil {
+	if err := readSnapshot(txn, in); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	txn.Commit()
@@ -37,9 +37,9 @@ func (m *StateMachine) Restore(in io.Reader) error {
 	return nil
 }
 
-// restore reads a snapshot into the transaction. One goroutine decodes records while the calling one inserts rows. The
+// readSnapshot reads a snapshot into the transaction. One goroutine decodes records while the calling one inserts rows. The
 // result and any error are the same as if both steps ran in sequence.
-func restore(txn *memdb.Txn, in io.Reader) error {
+func readSnapshot(txn *memdb.Txn, in io.Reader) error {
 	var readErr error
 	parts := make(chan []tableRow, partsAhead)
 	stop := make(chan struct{})
@@ -60,7 +60,7 @@ func restore(txn *memdb.Txn, in io.Reader) error {
 }
 
 func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
-	common := &sharing{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
+	common := &deduplicator{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
 	log := new(auditLog)
 	for part := range parts {
 		for _, r := range part {
@@ -76,7 +76,7 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 // checkMeta validates the Meta row of a snapshot. The row must exist, and its lists of key and deposit counts must have the
 // lengths that other code relies on. This program must also support the row's feature level.
 func checkMeta(txn *memdb.Txn) error {
-	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
+	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta == nil {
 		return fmt.Errorf("no counters: %w", ErrDamaged)
 	}
@@ -87,16 +87,16 @@ func checkMeta(txn *memdb.Txn) error {
 	return checkFeatureLevel(meta.GetFeatureLevel())
 }
 
-func insertRow(txn *memdb.Txn, table string, row any, common *sharing, log *auditLog) error {
+func insertRow(txn *memdb.Txn, table string, row any, common *deduplicator, log *auditLog) error {
 	if row == nil {
 		return fmt.Errorf("a record of an unknown kind: %w", ErrDamaged)
 	}
 	if !isWellFormed(row) {
 		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", table, ErrDamaged)
 	}
-	common.share(row)
+	common.deduplicate(row)
 	if a, ok := row.(*fsmpb.Audit); ok {
-		return log.restore(a)
+		return log.appendFromSnapshot(a)
 	}
 	if err := txn.Append(table, pack(row)); err != nil {
 		return fmt.Errorf("%s: %w: %w", table, ErrDamaged, err)
@@ -109,13 +109,13 @@ func insertRow(txn *memdb.Txn, table string, row any, common *sharing, log *audi
 func isWellFormed(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.Key:
-		return len(r.GetPubkey()) == PubkeyLength && known(fsmpb.KeyState_name, int32(r.GetState()))
+		return len(r.GetPubkey()) == PubkeyLength && isKnownState(fsmpb.KeyState_name, int32(r.GetState()))
 	case *fsmpb.Deposit:
-		return len(r.GetPubkey()) == PubkeyLength && known(fsmpb.DepositState_name, int32(r.GetState()))
+		return len(r.GetPubkey()) == PubkeyLength && isKnownState(fsmpb.DepositState_name, int32(r.GetState()))
 	case *fsmpb.Allocation:
-		return checkPod(r.GetPod()) == nil && known(fsmpb.AllocationState_name, int32(r.GetState()))
+		return checkPod(r.GetPod()) == nil && isKnownState(fsmpb.AllocationState_name, int32(r.GetState()))
 	case *fsmpb.Request:
-		return checkPod(r.GetPod()) == nil && size(r.GetReserved()) <= r.GetWant()
+		return checkPod(r.GetPod()) == nil && count32(r.GetReserved()) <= r.GetWant()
 	case *fsmpb.Member:
 		return r.GetNodeId() != ""
 	case *fsmpb.Secret:
@@ -128,7 +128,9 @@ func isWellFormed(row any) bool {
 	return isWellFormedOther(row)
 }
 
-func known(states map[int32]string, state int32) bool { return states[state] != "" && state != 0 }
+func isKnownState(states map[int32]string, state int32) bool {
+	return states[state] != "" && state != 0
+}
 
 // isWellFormedOther checks that a signing history, an object or a certificate row has the fields that other code relies on.
 // It accepts all other rows.
@@ -137,9 +139,9 @@ func isWellFormedOther(row any) bool {
 	case *fsmpb.SigningHistory:
 		return len(r.GetPubkey()) == PubkeyLength
 	case *fsmpb.Object:
-		return checkObject(r) == nil && (r.GetCloud() == nil || known(fsmpb.CloudState_name, int32(r.GetCloud().GetState())))
+		return checkObject(r) == nil && (r.GetCloud() == nil || isKnownState(fsmpb.CloudState_name, int32(r.GetCloud().GetState())))
 	case *fsmpb.Certificate:
-		return r.GetProject() != "" && r.GetCloud() != "" && r.GetReference() != "" && known(fsmpb.CertificateState_name, int32(r.GetState()))
+		return r.GetProject() != "" && r.GetCloud() != "" && r.GetReference() != "" && isKnownState(fsmpb.CertificateState_name, int32(r.GetState()))
 	}
 	return true
 }
@@ -293,7 +295,7 @@ func (r *recordReader) next() (*fsmpb.Record, any, error) {
 		return nil, nil, err
 	}
 	var rec *fsmpb.Record
-	row, err := commonRow(encoded)
+	row, err := decodeFrequentRow(encoded)
 	if row == nil && err == nil {
 		rec = &fsmpb.Record{}
 		err = proto.Unmarshal(encoded, rec)
@@ -345,9 +347,9 @@ func (r *recordReader) length() (uint64, error) {
 	return size, nil
 }
 
-// commonRow is the fast path for decoding the most common records: keys and finalized deposits. It returns the row inside the
+// decodeFrequentRow is the fast path for decoding the most common records: keys and finalized deposits. It returns the row inside the
 // record. It returns nil for other records, and for any record that this program would have encoded differently.
-func commonRow(record []byte) (any, error) {
+func decodeFrequentRow(record []byte) (any, error) {
 	number, kind, n := protowire.ConsumeTag(record)
 	uncommon := number != keyRecord && number != depositRecord
 	if n < 0 || kind != protowire.BytesType || uncommon {
@@ -358,7 +360,7 @@ func commonRow(record []byte) (any, error) {
 		return nil, nil
 	}
 	if number == depositRecord {
-		if p := packedOf(encoded); p != nil {
+		if p := packEncodedDeposit(encoded); p != nil {
 			return p, nil
 		}
 		return nil, nil

@@ -10,10 +10,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// sharing deduplicates values while a snapshot is loaded, to save memory. All keys of one pod point to the same Pod message,
+// deduplicator deduplicates values while a snapshot is loaded, to save memory. All keys of one pod point to the same Pod message,
 // and rows that refer to a key reuse the public key bytes of that key's row. Rows that are created by commands share these
 // values too, but decoding alone would give each row its own copy.
-type sharing struct {
+type deduplicator struct {
 	txn  *memdb.Txn
 	pods map[podIdentity]*fsmpb.Pod
 	// caller is the caller of the previous audit record.
@@ -22,7 +22,7 @@ type sharing struct {
 
 type podIdentity struct{ namespace, name, uid string }
 
-func (s *sharing) share(row any) {
+func (s *deduplicator) deduplicate(row any) {
 	switch r := row.(type) {
 	case *fsmpb.Key:
 		r.Holder = s.pod(r.GetHolder())
@@ -44,7 +44,7 @@ func (s *sharing) share(row any) {
 }
 
 // pod deduplicates Pod messages. It returns an earlier message that is equal to p, or p itself if there is none.
-func (s *sharing) pod(p *fsmpb.Pod) *fsmpb.Pod {
+func (s *deduplicator) pod(p *fsmpb.Pod) *fsmpb.Pod {
 	if p == nil || len(p.ProtoReflect().GetUnknown()) > 0 {
 		return p
 	}
@@ -56,7 +56,7 @@ func (s *sharing) pod(p *fsmpb.Pod) *fsmpb.Pod {
 	return p
 }
 
-func (s *sharing) pubkeys(list [][]byte) [][]byte {
+func (s *deduplicator) pubkeys(list [][]byte) [][]byte {
 	// The copy drops the spare capacity that decoding left.
 	list = slices.Clone(list)
 	for i, pubkey := range list {
@@ -65,15 +65,15 @@ func (s *sharing) pubkeys(list [][]byte) [][]byte {
 	return list
 }
 
-func (s *sharing) pubkey(pubkey []byte) []byte {
-	if k := first[*fsmpb.Key](s.txn, tableKeys, pubkey); k != nil {
+func (s *deduplicator) pubkey(pubkey []byte) []byte {
+	if k := rowByID[*fsmpb.Key](s.txn, tableKeys, pubkey); k != nil {
 		return k.GetPubkey()
 	}
 	return pubkey
 }
 
-// field is one field of an encoded protobuf message.
-type field struct {
+// wireField is one field of an encoded protobuf message.
+type wireField struct {
 	number protowire.Number
 	// value is set if the field is an integer.
 	value uint64
@@ -86,7 +86,7 @@ type field struct {
 // canonicalFields calls visit for each field of a message. It returns false if visit does, or if a field is unexpected, out
 // of order or empty. The string types has one character for each field number: b for bytes, * for repeated bytes, n for a
 // number, and ? for a field that must not occur.
-func canonicalFields(message []byte, types string, visit func(field) bool) bool {
+func canonicalFields(message []byte, types string, visit func(wireField) bool) bool {
 	for last := protowire.Number(0); len(message) > 0; {
 		number, kind, tag := protowire.ConsumeTag(message)
 		if tag < 0 || tag != protowire.SizeTag(number) || int(number) >= len(types) {
@@ -98,7 +98,7 @@ func canonicalFields(message []byte, types string, visit func(field) bool) bool 
 			return false
 		}
 		value, b, n := canonicalField(message[tag:], want, kind)
-		if n <= 0 || !visit(field{number, value, b, message[:tag+n]}) {
+		if n <= 0 || !visit(wireField{number, value, b, message[:tag+n]}) {
 			return false
 		}
 		message = message[tag+n:]

@@ -16,13 +16,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// furnished returns a replica with rows in every table and every kind of wait reason.
-func furnished(t rapid.TB) *replica {
+// populatedReplica returns a replica with rows in every table and every kind of wait reason.
+func populatedReplica(t rapid.TB) *replica {
 	t.Helper()
 	r := newReplica(t)
 	r.ok(&fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n1", RaftAddress: "r"}})
 	r.ok(&fsmpb.SetDepositStatus{Code: "c", Detail: "d"})
-	r.stock(4)
+	r.addFreeKeys(4)
 	r.ask("a", "1", 2)
 	r.free("a", proof(), 500)
 	r.ask("a", "2", 3)
@@ -34,7 +34,7 @@ func furnished(t rapid.TB) *replica {
 	r.observe(mined, keys[2])
 	r.importNew(pubkey(1<<20), pubkey(1<<20+1))
 	r.confirm(pubkey(1<<20), 500)
-	r.retire(RetiredOperator, lowest[*fsmpb.Key](r.View().txn, tableKeys, indexGenerated).GetPubkey())
+	r.retire(RetiredOperator, lowestRow[*fsmpb.Key](r.View().txn, tableKeys, indexGenerated).GetPubkey())
 	r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{
 		Pubkey: r.View().Allocation("ns", "b").GetKeys()[0], Status: "active_ongoing", Index: 7, EffectiveBalanceGwei: 32e9,
 		Credentials: hash32(1, 1),
@@ -53,9 +53,9 @@ func furnished(t rapid.TB) *replica {
 
 func TestRestoreGivesTheSameState(t *testing.T) {
 	t.Parallel()
-	r := furnished(t)
+	r := populatedReplica(t)
 	snap := snapshot(t, r.View())
-	for name, m := range map[string]*StateMachine{"fresh": New(), "dirty": furnished(t).StateMachine} {
+	for name, m := range map[string]*StateMachine{"fresh": New(), "dirty": populatedReplica(t).StateMachine} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dirt := &replica{StateMachine: m, t: t, term: 9}
@@ -72,8 +72,8 @@ func TestRestoreGivesTheSameState(t *testing.T) {
 
 func TestRestoreRefusesDamage(t *testing.T) {
 	t.Parallel()
-	snap := snapshot(t, furnished(t).View())
-	m := furnished(t).StateMachine
+	snap := snapshot(t, populatedReplica(t).View())
+	m := populatedReplica(t).StateMachine
 	want := m.View().Hash()
 	check := func(data []byte) {
 		t.Helper()
@@ -144,9 +144,9 @@ func TestRestoreRefusesRowsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestRestoreTellsAFailedReadFromDamage(t *testing.T) {
+func TestRestoreDistinguishesAFailedReadFromDamage(t *testing.T) {
 	t.Parallel()
-	snap := snapshot(t, furnished(t).View())
+	snap := snapshot(t, populatedReplica(t).View())
 	broken := errors.New("disk on fire")
 	in := io.MultiReader(bytes.NewReader(snap[:len(snap)/2]), iotest.ErrReader(broken))
 	err := New().Restore(in)

@@ -59,37 +59,37 @@ func (v *View) Hash() [sha256.Size]byte {
 func (v *View) recordsWith(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
 	return func(yield func(*fsmpb.Record) bool) {
 		_ = yield(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: v.Meta()}}) &&
-			each(v, tableMembers, yield, func(m *fsmpb.Member) *fsmpb.Record {
+			yieldRows(v, tableMembers, yield, func(m *fsmpb.Member) *fsmpb.Record {
 				return &fsmpb.Record{Record: &fsmpb.Record_Member{Member: m}}
-			}) && each(v, tableSecrets, yield, func(s *fsmpb.Secret) *fsmpb.Record {
+			}) && yieldRows(v, tableSecrets, yield, func(s *fsmpb.Secret) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Secret{Secret: s}}
-		}) && each(v, tableKeys, yield, func(k *fsmpb.Key) *fsmpb.Record {
+		}) && yieldRows(v, tableKeys, yield, func(k *fsmpb.Key) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Key{Key: k}}
-		}) && each(v, tableRequests, yield, func(r *fsmpb.Request) *fsmpb.Record {
+		}) && yieldRows(v, tableRequests, yield, func(r *fsmpb.Request) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Request{Request: r}}
-		}) && each(v, tableAllocations, yield, func(a *fsmpb.Allocation) *fsmpb.Record {
+		}) && yieldRows(v, tableAllocations, yield, func(a *fsmpb.Allocation) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Allocation{Allocation: a}}
-		}) && v.eachDeposit(packed, func(d *fsmpb.Deposit) bool {
+		}) && v.yieldDeposits(packed, func(d *fsmpb.Deposit) bool {
 			return yield(&fsmpb.Record{Record: &fsmpb.Record_Deposit{Deposit: d}})
-		}) && each(v, tableAccounts, yield, func(a *fsmpb.Account) *fsmpb.Record {
+		}) && yieldRows(v, tableAccounts, yield, func(a *fsmpb.Account) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Account{Account: a}}
-		}) && each(v, tableStatus, yield, func(s *fsmpb.DepositStatus) *fsmpb.Record {
+		}) && yieldRows(v, tableStatus, yield, func(s *fsmpb.DepositStatus) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_DepositStatus{DepositStatus: s}}
-		}) && each(v, tableTokens, yield, func(t *fsmpb.Token) *fsmpb.Record {
+		}) && yieldRows(v, tableTokens, yield, func(t *fsmpb.Token) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Token{Token: t}}
-		}) && each(v, tableObjects, yield, func(o *fsmpb.Object) *fsmpb.Record {
+		}) && yieldRows(v, tableObjects, yield, func(o *fsmpb.Object) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Object{Object: o}}
-		}) && each(v, tableCertificates, yield, func(c *fsmpb.Certificate) *fsmpb.Record {
+		}) && yieldRows(v, tableCertificates, yield, func(c *fsmpb.Certificate) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Certificate{Certificate: c}}
-		}) && each(v, tableStaging, yield, func(s *fsmpb.Staged) *fsmpb.Record {
+		}) && yieldRows(v, tableStaging, yield, func(s *fsmpb.Staged) *fsmpb.Record {
 			return &fsmpb.Record{Record: &fsmpb.Record_Staged{Staged: s}}
-		}) && v.eachLater(yield) && v.eachAudit(yield)
+		}) && v.yieldLaterTables(yield) && v.yieldAuditRecords(yield)
 	}
 }
 
-// each yields one table's rows and reports whether to continue.
-func each[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap func(T) *fsmpb.Record) bool {
-	for row := range lowerBound[T](v.txn, table, nil) {
+// yieldRows yields one table's rows and reports whether to continue.
+func yieldRows[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap func(T) *fsmpb.Record) bool {
+	for row := range rowsFrom[T](v.txn, table, nil) {
 		if !yield(wrap(row)) {
 			return false
 		}
@@ -97,42 +97,42 @@ func each[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap fun
 	return true
 }
 
-// eachLater yields the rows of the tables that exist from [SignerLevel] on, and reports whether to continue.
-func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
-	return each(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
+// yieldLaterTables yields the rows of the tables that exist from [SignerLevel] on, and reports whether to continue.
+func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
+	return yieldRows(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
-	}) && each(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
+	}) && yieldRows(v, tableSigningRefusals, yield, func(r *fsmpb.SigningRefusal) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningRefusal{SigningRefusal: r}}
-	}) && each(v, tablePauses, yield, func(p *fsmpb.Pause) *fsmpb.Record {
+	}) && yieldRows(v, tablePauses, yield, func(p *fsmpb.Pause) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Pause{Pause: p}}
-	}) && each(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
+	}) && yieldRows(v, tableRemotePods, yield, func(r *fsmpb.RemotePod) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_RemotePod{RemotePod: r}}
-	}) && each(v, tablePools, yield, func(p *fsmpb.Pool) *fsmpb.Record {
+	}) && yieldRows(v, tablePools, yield, func(p *fsmpb.Pool) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Pool{Pool: p}}
-	}) && each(v, tableTerms, yield, func(t *fsmpb.DepositTerms) *fsmpb.Record {
+	}) && yieldRows(v, tableTerms, yield, func(t *fsmpb.DepositTerms) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_DepositTerms{DepositTerms: t}}
-	}) && each(v, tableOffers, yield, func(o *fsmpb.Offer) *fsmpb.Record {
+	}) && yieldRows(v, tableOffers, yield, func(o *fsmpb.Offer) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Offer{Offer: o}}
-	}) && each(v, tablePoolPods, yield, func(p *fsmpb.PoolPod) *fsmpb.Record {
+	}) && yieldRows(v, tablePoolPods, yield, func(p *fsmpb.PoolPod) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_PoolPod{PoolPod: p}}
-	}) && each(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
+	}) && yieldRows(v, tableStakeChanges, yield, func(s *fsmpb.StakeChange) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_StakeChange{StakeChange: s}}
-	}) && each(v, tableLastMoves, yield, func(m *fsmpb.LastMove) *fsmpb.Record {
+	}) && yieldRows(v, tableLastMoves, yield, func(m *fsmpb.LastMove) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_LastMove{LastMove: m}}
-	}) && each(v, tableCountedExits, yield, func(e *fsmpb.CountedExit) *fsmpb.Record {
+	}) && yieldRows(v, tableCountedExits, yield, func(e *fsmpb.CountedExit) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_CountedExit{CountedExit: e}}
-	}) && each(v, tableSubmittedExits, yield, func(e *fsmpb.SubmittedExit) *fsmpb.Record {
+	}) && yieldRows(v, tableSubmittedExits, yield, func(e *fsmpb.SubmittedExit) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SubmittedExit{SubmittedExit: e}}
-	}) && each(v, tableCredentials, yield, func(c *fsmpb.ObservedCredentials) *fsmpb.Record {
+	}) && yieldRows(v, tableCredentials, yield, func(c *fsmpb.ObservedCredentials) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_ObservedCredentials{ObservedCredentials: c}}
-	}) && each(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
+	}) && yieldRows(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
-	}) && each(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {
+	}) && yieldRows(v, tablePersonMarks, yield, func(m *fsmpb.PersonMark) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_PersonMark{PersonMark: m}}
 	})
 }
 
-func (v *View) eachAudit(yield func(*fsmpb.Record) bool) bool {
+func (v *View) yieldAuditRecords(yield func(*fsmpb.Record) bool) bool {
 	for a := range v.Audit(0) {
 		if !yield(&fsmpb.Record{Record: &fsmpb.Record_Audit{Audit: a}}) {
 			return false
@@ -141,7 +141,7 @@ func (v *View) eachAudit(yield func(*fsmpb.Record) bool) bool {
 	return true
 }
 
-func (v *View) eachDeposit(packed func(*packedDeposit) bool, yield func(*fsmpb.Deposit) bool) bool {
+func (v *View) yieldDeposits(packed func(*packedDeposit) bool, yield func(*fsmpb.Deposit) bool) bool {
 	ok := true
 	must(v.txn.Ascend(tableDeposits, indexID, nil, func(row any) bool {
 		if p, is := row.(*packedDeposit); is && packed != nil {
@@ -158,22 +158,22 @@ func (v *View) eachDeposit(packed func(*packedDeposit) bool, yield func(*fsmpb.D
 type recordWriter struct {
 	out io.Writer
 	sum hash.Hash
-	// waiting has the bytes that are not yet written and hashed.
-	waiting []byte
-	n       int64
-	records uint64
-	err     error
+	// buffered has the bytes that are not yet written and hashed.
+	buffered []byte
+	n        int64
+	records  uint64
+	err      error
 }
 
-// writeAtOnce is how many bytes are buffered before they are written.
-const writeAtOnce = 64 << 10
+// writeBufferBytes is how many bytes are buffered before they are written.
+const writeBufferBytes = 64 << 10
 
 func (s *recordWriter) put(r *fsmpb.Record) {
 	if s.err != nil {
 		return
 	}
-	s.waiting = protowire.AppendVarint(s.waiting, uint64(marshal.Size(r))) //nolint:gosec // a length
-	s.waiting, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.waiting, r)
+	s.buffered = protowire.AppendVarint(s.buffered, uint64(marshal.Size(r))) //nolint:gosec // a length
+	s.buffered, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.buffered, r)
 	s.written()
 }
 
@@ -181,9 +181,9 @@ func (s *recordWriter) put(r *fsmpb.Record) {
 func (s *recordWriter) putPacked(d *packedDeposit) bool {
 	if s.err == nil {
 		//nolint:gosec // a length
-		s.waiting = protowire.AppendVarint(s.waiting, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
-		s.waiting = protowire.AppendTag(s.waiting, depositRecord, protowire.BytesType)
-		s.waiting = d.appendTo(protowire.AppendVarint(s.waiting, uint64(d.size()))) //nolint:gosec // a length
+		s.buffered = protowire.AppendVarint(s.buffered, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
+		s.buffered = protowire.AppendTag(s.buffered, depositRecord, protowire.BytesType)
+		s.buffered = d.appendTo(protowire.AppendVarint(s.buffered, uint64(d.size()))) //nolint:gosec // a length
 		s.written()
 	}
 	return s.err == nil
@@ -191,7 +191,7 @@ func (s *recordWriter) putPacked(d *packedDeposit) bool {
 
 func (s *recordWriter) written() {
 	s.records++
-	if len(s.waiting) >= writeAtOnce {
+	if len(s.buffered) >= writeBufferBytes {
 		s.flush()
 	}
 }
@@ -200,9 +200,9 @@ func (s *recordWriter) flush() {
 	if s.err != nil {
 		return
 	}
-	_, _ = s.sum.Write(s.waiting)
+	_, _ = s.sum.Write(s.buffered)
 	var n int
-	n, s.err = s.out.Write(s.waiting)
+	n, s.err = s.out.Write(s.buffered)
 	s.n += int64(n)
-	s.waiting = s.waiting[:0]
+	s.buffered = s.buffered[:0]
 }

@@ -24,10 +24,10 @@ type clusterTxn struct{ *entryTxn }
 
 // keyTxn takes validator keys through their states, and assigns them to pods. It offers:
 //
-//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, dropRetired and refuseInUse.
+//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, detachRetiredKeys and refuseInUse.
 //   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged, markPoolChanged, reassignAfterCommand).
-//   - Requests: allocateKeys, grantIfReady, trim, withdraw, withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlanned.
-//   - Allocations: resumeHolding, dropHeld and recordRemoval.
+//   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest, withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
+//   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases, endQuarantine and
 //     endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.
@@ -39,12 +39,12 @@ type keyTxn struct{ *entryTxn }
 //
 //   - To requests: requirePool, checkPoolOfRequest and shrink.
 //   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered, enterPool and poolsThatCount.
-//   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered, lastMove, move and takeBack.
+//   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered, lastMove, move and takeKeysFromPod.
 type poolTxn struct{ *entryTxn }
 
 // depositTxn has the funding accounts, their deposits and their stake changes. Only its own commands sign a transaction. It offers:
 //
-//   - Planning: planDeposit, firstUnpaidDeposit, isWanted and retireCanceledDeposits.
+//   - Planning: planDeposit, firstUnpaidDeposit, maySign and retireCanceledDeposits.
 //   - Accounts: account, checkGenesis, moveNonce, and their stops (recordStop, addStop).
 //   - Progress: depositStatus and recordStepTime.
 //   - To restores: rewindStakeChanges.
@@ -62,8 +62,8 @@ type signingTxn struct{ *entryTxn }
 
 // cloudTxn has the logical clouds, their objects, their Kubernetes clusters and their certificates. It offers:
 //
-//   - Objects: object, cloud and putObject, and for the seal resealProvider.
-//   - To restores, the steps of a cloud's life: nextGeneration, beginGeneration, terminate, appendAction, updateCloudState, rowsOf,
+//   - Objects: object, cloud and putObject, and for the seal storeReencryptedProvider.
+//   - To restores, the steps of a cloud's life: nextGeneration, beginGeneration, terminate, appendAction, updateCloudState, certificateRowsOf,
 //     removeRow, keepNamespace and suspendIdentities.
 type cloudTxn struct{ *entryTxn }
 
@@ -71,8 +71,8 @@ type cloudTxn struct{ *entryTxn }
 // command must tell an earlier restore:
 //
 //   - Keys: blockAdopted, endCarriedPause, explainNonce, quarantineWithoutPod and samePool.
-//   - The restore's record: changeRestore, holdAfterUpgrade and settleRemovedKEK.
-//   - Disputes: refuseDisputedOwner and doubtUndatedDisputes.
+//   - The restore's record: mutableRestore, holdAfterUpgrade and settleRemovedKEK.
+//   - Disputes: refuseDisputedOwner and markDisputeAgesUnknown.
 //   - The end of an upload: dropStaged.
 type restoreTxn struct{ *entryTxn }
 

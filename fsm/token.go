@@ -36,16 +36,16 @@ var tokenRoles = []string{"admin", "operator", "viewer"}
 
 // tokenTable has the tokens by ID and by hash.
 func tokenTable() *memdb.TableSchema {
-	return table(
+	return newTable(
 		tableTokens,
 		func(t *fsmpb.Token) []byte { return []byte(t.GetId()) },
-		partial(indexHash, nil, func(t *fsmpb.Token) []byte { return t.GetSha256() }),
+		partialIndex(indexHash, nil, func(t *fsmpb.Token) []byte { return t.GetSha256() }),
 	)
 }
 
 // Token returns the access token with the ID, or nil if there is none.
 func (v *View) Token(id string) *fsmpb.Token {
-	return first[*fsmpb.Token](v.txn, tableTokens, []byte(id))
+	return rowByID[*fsmpb.Token](v.txn, tableTokens, []byte(id))
 }
 
 // TokenBySHA256 returns the access token with the hash, or nil if there is none. It may have expired.
@@ -58,7 +58,7 @@ func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
 
 // Tokens iterates over the access tokens in the order of their IDs, starting at from.
 func (v *View) Tokens(from string) iter.Seq[*fsmpb.Token] {
-	return lowerBound[*fsmpb.Token](v.txn, tableTokens, []byte(from))
+	return rowsFrom[*fsmpb.Token](v.txn, tableTokens, []byte(from))
 }
 
 // tokenID returns the first bytes of the token's hash in hex. They reveal nothing about the token, which is 32 random bytes.
@@ -70,36 +70,36 @@ func tokenID(t *fsmpb.Token) string {
 // createToken stores an access token. The result is the stored [*fsmpb.Token]. Repeating it with the same content changes
 // nothing.
 func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
-	asked := c.GetToken()
+	requested := c.GetToken()
 	if c.GetBind() {
-		return w.bindToken(asked)
+		return w.bindToken(requested)
 	}
-	if refusal := checkTokenAt(asked, w.meta.GetFeatureLevel()); refusal != nil {
+	if refusal := checkTokenAt(requested, w.meta.GetFeatureLevel()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	t := &fsmpb.Token{
-		Id: tokenID(asked), Name: asked.GetName(), Role: asked.GetRole(),
-		Namespaces: asked.GetNamespaces(), Projects: asked.GetProjects(),
-		Sha256: asked.GetSha256(), ExpiresWallMs: asked.GetExpiresWallMs(),
+		Id: tokenID(requested), Name: requested.GetName(), Role: requested.GetRole(),
+		Namespaces: requested.GetNamespaces(), Projects: requested.GetProjects(),
+		Sha256: requested.GetSha256(), ExpiresWallMs: requested.GetExpiresWallMs(),
 		CreatedWallMs: w.cmd.GetWallMs(), CreatedBy: truncate(w.cmd.GetCaller().GetName()),
 	}
 	if w.follows(poolsExist) {
-		t.Pools = asked.GetPools()
+		t.Pools = requested.GetPools()
 	}
-	if isPodToken(asked, w.meta.GetFeatureLevel()) {
-		t.Pod = asked.GetPod()
-		t.MaxKeys = asked.GetMaxKeys()
+	if isPodToken(requested, w.meta.GetFeatureLevel()) {
+		t.Pod = requested.GetPod()
+		t.MaxKeys = requested.GetMaxKeys()
 	}
-	if t.GetRole() == roleUser && asked.GetCloud() != "" {
-		if refusal := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); refusal != nil {
+	if t.GetRole() == roleUser && requested.GetCloud() != "" {
+		if refusal := w.setTokenUser(t, requested.GetCloud(), requested.GetUser()); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 	}
-	if old := first[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
-		again := proto.CloneOf(t)
-		again.CreatedWallMs = old.GetCreatedWallMs()
-		again.CreatedBy = old.GetCreatedBy()
-		if proto.Equal(again, old) {
+	if old := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
+		repeated := proto.CloneOf(t)
+		repeated.CreatedWallMs = old.GetCreatedWallMs()
+		repeated.CreatedBy = old.GetCreatedBy()
+		if proto.Equal(repeated, old) {
 			return Result{Value: old}
 		}
 		if old.GetSuspended() {
@@ -107,7 +107,7 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 		}
 		return Result{Refusal: refuseTokenExists(old.GetId(), old.GetName(), old.GetRole())}
 	}
-	if refusal := w.makeRoomForToken(t); refusal != nil {
+	if refusal := w.enforceTokenLimits(t); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
@@ -115,18 +115,18 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	return Result{Value: t}
 }
 
-// makeRoomForToken enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
+// enforceTokenLimits enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
 // MaxUserTokens, that user's oldest token is revoked. If the cluster has too many tokens, those that expired first are revoked.
 // t is refused if that would not be enough.
-func (w tokenTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
+func (w tokenTxn) enforceTokenLimits(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own, expired []*fsmpb.Token
-	for other := range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
+	for other := range rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil) {
 		n++
 		if t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
 			own = append(own, other)
 		}
-		if end := other.GetExpiresWallMs(); end > 0 && end <= w.cmd.GetWallMs() && w.follows(expiredTokensMakeRoom) {
+		if end := other.GetExpiresWallMs(); end > 0 && end <= w.cmd.GetWallMs() && w.follows(expiredTokensAreEvicted) {
 			expired = append(expired, other)
 		}
 	}
@@ -157,13 +157,13 @@ func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 		return Result{Refusal: refuseTokenExpiryInvalid()}
 	}
 	for _, id := range c.GetIds() {
-		if first[*fsmpb.Token](w.txn, tableTokens, []byte(id)) == nil {
+		if rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(id)) == nil {
 			return Result{Refusal: refuseTokenUnknown(truncate(id))}
 		}
 	}
 	tokens := make([]*fsmpb.Token, len(c.GetIds()))
 	for i, id := range c.GetIds() {
-		t := first[*fsmpb.Token](w.txn, tableTokens, []byte(id))
+		t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(id))
 		if old := t.GetExpiresWallMs(); old != 0 && (expires == 0 || expires > old) {
 			t = proto.CloneOf(t)
 			t.ExpiresWallMs = expires
@@ -178,7 +178,7 @@ func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 
 // revokeToken deletes a token.
 func (w tokenTxn) revokeToken(c *fsmpb.RevokeToken) Result {
-	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
+	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	if t == nil {
 		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}
 	}
@@ -242,7 +242,7 @@ func checkTokenAt(t *fsmpb.Token, level uint32) *Refusal {
 }
 
 // checkTokens checks that every token is valid, and stored under its own ID and hash.
-func (c *checker) checkTokens() {
+func (c *invariantChecker) checkTokens() {
 	n := 0
 	for t := range c.view.Tokens("") {
 		n++
@@ -250,7 +250,7 @@ func (c *checker) checkTokens() {
 			c.failf("token %s: %w", t.GetId(), refusal)
 			continue
 		}
-		if t.GetCloud() != "" && signsIn(c.view.Cloud(cmp.Or(t.GetProjects()...), t.GetCloud()), t.GetUser()) {
+		if t.GetCloud() != "" && hasIdentity(c.view.Cloud(cmp.Or(t.GetProjects()...), t.GetCloud()), t.GetUser()) {
 			c.failf("token %s is for a user with an identity", t.GetId())
 		}
 		if t.GetId() != tokenID(t) {
@@ -300,7 +300,7 @@ func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 		return refuseCloudUnknown(t.GetProjects()[0], truncate(cloud))
 	case !namesUser(o.GetCloud(), user):
 		return refuseObjectUnknown("user " + truncate(user) + " of " + objectText(o))
-	case signsIn(o.GetCloud(), user):
+	case hasIdentity(o.GetCloud(), user):
 		return refuseIdentityExcludesTokens(user, objectText(o))
 	}
 	t.Cloud = cloud
@@ -310,16 +310,16 @@ func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 
 // bindToken binds a token that has no cloud yet to the default user of the given cloud. The result is the stored
 // [*fsmpb.Token]. If an earlier command has already bound the token, it stays unchanged and may refer to a different cloud.
-func (w tokenTxn) bindToken(asked *fsmpb.Token) Result {
-	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(asked.GetId()))
+func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
+	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(requested.GetId()))
 	switch {
 	case t.GetRole() != roleUser:
-		return Result{Refusal: refuseTokenUnknown(truncate(asked.GetId()))}
+		return Result{Refusal: refuseTokenUnknown(truncate(requested.GetId()))}
 	case t.GetCloud() != "":
 		return Result{Value: t}
 	}
 	t = proto.CloneOf(t)
-	if refusal := w.setTokenUser(t, asked.GetCloud(), ""); refusal != nil {
+	if refusal := w.setTokenUser(t, requested.GetCloud(), ""); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
@@ -344,8 +344,8 @@ func (w tokenTxn) revokeFormerUsers(o *fsmpb.Object) {
 	project := o.GetCloud().GetProject()
 	name := o.GetCloud().GetMetadata().GetName()
 	cloud := w.clouds().cloud(project, name).GetCloud()
-	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
-		if IsTokenOf(t, project, name) && (!namesUser(cloud, t.GetUser()) || signsIn(cloud, t.GetUser())) {
+	for _, t := range collectRows(rowsFrom[*fsmpb.Token](w.txn, tableTokens, nil)) {
+		if IsTokenOf(t, project, name) && (!namesUser(cloud, t.GetUser()) || hasIdentity(cloud, t.GetUser())) {
 			w.dropToken(t)
 		}
 	}

@@ -33,7 +33,7 @@ func personText(email, subject string) string {
 
 // Suspensions iterates over the suspended people: first by address, then by subject.
 func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
-	return lowerBound[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
+	return rowsFrom[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
 }
 
 // IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or has found her subject.
@@ -48,7 +48,7 @@ func (v *View) SuspensionNames(email, subject string) bool {
 }
 
 func (v *View) suspension(email, subject string) *fsmpb.Suspension {
-	return first[*fsmpb.Suspension](v.txn, tableSuspensions, suspensionKey(email, subject))
+	return rowByID[*fsmpb.Suspension](v.txn, tableSuspensions, suspensionKey(email, subject))
 }
 
 func namesOnePerson(email, subject string) bool {
@@ -77,7 +77,7 @@ func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 }
 
 func (w tokenTxn) addSuspension(c *fsmpb.SetSuspension) Result {
-	if len(gather(w.view().Suspensions())) >= MaxSuspensions {
+	if len(collectRows(w.view().Suspensions())) >= MaxSuspensions {
 		return Result{Refusal: refuseSuspensionsTooMany(MaxSuspensions)}
 	}
 	s := &fsmpb.Suspension{
@@ -89,12 +89,12 @@ func (w tokenTxn) addSuspension(c *fsmpb.SetSuspension) Result {
 	return Result{Value: w.extendSuspension(s, c)}
 }
 
-func suspensionSubject(c *fsmpb.SetSuspension) subject {
+func suspensionSubject(c *fsmpb.SetSuspension) auditSubject {
 	action := auditaction.PersonSuspend
 	if c.GetLift() {
 		action = auditaction.PersonResume
 	}
-	return subject{action, truncate(personText(c.GetEmail(), c.GetSubject()))}
+	return auditSubject{action, truncate(personText(c.GetEmail(), c.GetSubject()))}
 }
 
 // keepSuspensions adds the suspensions of the discarded state to those of the backup.
@@ -107,7 +107,7 @@ func (w tokenTxn) keepSuspensions(old *entryTxn) {
 	w.keepResumptions(old)
 }
 
-func (c *checker) checkSuspensions() {
+func (c *invariantChecker) checkSuspensions() {
 	c.checkPersonMarks()
 	for s := range c.view.Suspensions() {
 		if !namesOnePerson(s.GetEmail(), s.GetSubject()) {

@@ -34,11 +34,11 @@ func (v *View) ResumeStamp(email, subject string) int64 {
 }
 
 func (v *View) personMark(email, subject string) *fsmpb.PersonMark {
-	return first[*fsmpb.PersonMark](v.txn, tablePersonMarks, suspensionKey(email, subject))
+	return rowByID[*fsmpb.PersonMark](v.txn, tablePersonMarks, suspensionKey(email, subject))
 }
 
 func (v *View) personMarks() iter.Seq[*fsmpb.PersonMark] {
-	return lowerBound[*fsmpb.PersonMark](v.txn, tablePersonMarks, nil)
+	return rowsFrom[*fsmpb.PersonMark](v.txn, tablePersonMarks, nil)
 }
 
 func (w tokenTxn) changeMark(email, subject string, change func(*fsmpb.PersonMark)) {
@@ -98,7 +98,7 @@ func (w tokenTxn) markResumed(lifted *fsmpb.Suspension) {
 }
 
 func (w tokenTxn) dropOldestMarks() {
-	idle := slices.DeleteFunc(gather(w.view().personMarks()), func(m *fsmpb.PersonMark) bool { return m.GetFound() > 0 })
+	idle := slices.DeleteFunc(collectRows(w.view().personMarks()), func(m *fsmpb.PersonMark) bool { return m.GetFound() > 0 })
 	if len(idle) <= maxIdleMarks {
 		return
 	}
@@ -115,7 +115,7 @@ func (w tokenTxn) keepResumptions(old *entryTxn) {
 	}
 }
 
-func (c *checker) checkPersonMarks() {
+func (c *invariantChecker) checkPersonMarks() {
 	stored := make(map[string]uint32)
 	for s := range c.view.Suspensions() {
 		for _, found := range s.GetSubjects() {

@@ -37,7 +37,7 @@ func TestSuspensionNamesExactlyOnePerson(t *testing.T) {
 	r.ok(&fsmpb.SetSuspension{Email: "alice@x", Reason: "first"})
 	r.ok(&fsmpb.SetSuspension{Email: "alice@x", Reason: "repeated"})
 	r.ok(&fsmpb.SetSuspension{Subject: "Bob"})
-	require.Equal(t, "first", gather(r.View().Suspensions())[0].GetReason())
+	require.Equal(t, "first", collectRows(r.View().Suspensions())[0].GetReason())
 	require.True(t, r.View().IsSuspended("Alice@X", "1"))
 	require.True(t, r.View().IsSuspended("", "Bob"))
 	for _, other := range [][2]string{{"", ""}, {"alice@xy", "bob"}, {"alice@", "Bo"}, {"Bob", "alice@x"}} {

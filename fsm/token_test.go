@@ -24,12 +24,12 @@ func testToken(n byte) *fsmpb.Token {
 func TestTokensComeAndGo(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	asked := testToken(1)
+	requested := testToken(1)
 	// set by the state machine only
-	asked.Id = "mine"
-	asked.CreatedBy = "me"
-	asked.CreatedWallMs = 77
-	made, isToken := r.ok(&fsmpb.CreateToken{Token: asked}).(*fsmpb.Token)
+	requested.Id = "mine"
+	requested.CreatedBy = "me"
+	requested.CreatedWallMs = 77
+	made, isToken := r.ok(&fsmpb.CreateToken{Token: requested}).(*fsmpb.Token)
 	require.True(t, isToken)
 	require.Equal(t, hex.EncodeToString(hash32(1)[:8]), made.GetId())
 	require.Equal(t, "tester", made.GetCreatedBy())
@@ -170,7 +170,7 @@ func TestTokensAreBounded(t *testing.T) {
 	r.ok(&fsmpb.CreateToken{Token: testToken(1)})
 }
 
-func TestTokenThatExpiredFirstMakesRoom(t *testing.T) {
+func TestTokenThatExpiredFirstIsEvicted(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, HoldLevel-1)
 	tokens := r.fillTokens(200, 100, 301)

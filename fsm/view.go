@@ -24,34 +24,34 @@ func (m *StateMachine) View() *View { return m.store.Load().view() }
 func (s *store) view() *View { return &View{txn: s.db.Txn(false), from: s} }
 
 // Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature level.
-func (v *View) Meta() *fsmpb.Meta { return first[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
+func (v *View) Meta() *fsmpb.Meta { return rowByID[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
 
 // Key returns the key with the public key (48 bytes), or nil if it is unknown.
-func (v *View) Key(pubkey []byte) *fsmpb.Key { return first[*fsmpb.Key](v.txn, tableKeys, pubkey) }
+func (v *View) Key(pubkey []byte) *fsmpb.Key { return rowByID[*fsmpb.Key](v.txn, tableKeys, pubkey) }
 
 // Keys iterates over the keys in the order of their public keys, starting at from.
 func (v *View) Keys(from []byte) iter.Seq[*fsmpb.Key] {
-	return lowerBound[*fsmpb.Key](v.txn, tableKeys, from)
+	return rowsFrom[*fsmpb.Key](v.txn, tableKeys, from)
 }
 
 // Allocation returns the allocation of the pod name, or nil if there is none.
 func (v *View) Allocation(namespace, name string) *fsmpb.Allocation {
-	return first[*fsmpb.Allocation](v.txn, tableAllocations, podKey(namespace, name))
+	return rowByID[*fsmpb.Allocation](v.txn, tableAllocations, podKey(namespace, name))
 }
 
 // Allocations iterates over all allocations by namespace and name.
 func (v *View) Allocations() iter.Seq[*fsmpb.Allocation] {
-	return lowerBound[*fsmpb.Allocation](v.txn, tableAllocations, nil)
+	return rowsFrom[*fsmpb.Allocation](v.txn, tableAllocations, nil)
 }
 
 // Request returns the pending request of the pod name, or nil if there is none.
 func (v *View) Request(namespace, name string) *fsmpb.Request {
-	return first[*fsmpb.Request](v.txn, tableRequests, podKey(namespace, name))
+	return rowByID[*fsmpb.Request](v.txn, tableRequests, podKey(namespace, name))
 }
 
 // Requests iterates over all pending requests, by namespace and name.
 func (v *View) Requests() iter.Seq[*fsmpb.Request] {
-	return lowerBound[*fsmpb.Request](v.txn, tableRequests, nil)
+	return rowsFrom[*fsmpb.Request](v.txn, tableRequests, nil)
 }
 
 // Shortfall returns how many keys must be generated for pending requests and shared pools.
@@ -63,18 +63,18 @@ func (v *View) Shortfall() (n int) {
 }
 
 func (v *View) shortfallOf(pool uint32) int {
-	lacking := lackingKeys(v.txn, pool) - dueKeys(v.txn, v.Meta(), pool)
-	return max(0, min(max(lacking, lackingShared(v.PoolByID(pool))), remainingDeposits(v.txn, pool)))
+	lacking := unreservedDemand(v.txn, pool) - dueKeys(v.txn, v.Meta(), pool)
+	return max(0, min(max(lacking, sharedKeyShortfall(v.PoolByID(pool))), remainingDeposits(v.txn, pool)))
 }
 
 // Deposit returns the deposit for the public key, or nil if there is none.
 func (v *View) Deposit(pubkey []byte) *fsmpb.Deposit {
-	return first[*fsmpb.Deposit](v.txn, tableDeposits, pubkey)
+	return rowByID[*fsmpb.Deposit](v.txn, tableDeposits, pubkey)
 }
 
 // Deposits iterates over the deposits in the order of their public keys, starting at from.
 func (v *View) Deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
-	return lowerBound[*fsmpb.Deposit](v.txn, tableDeposits, from)
+	return rowsFrom[*fsmpb.Deposit](v.txn, tableDeposits, from)
 }
 
 // DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for finalized deposits, because they
@@ -94,7 +94,7 @@ func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 		spare := []*fsmpb.Deposit{}
 		for d := range v.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED) {
 			switch k := v.Key(d.GetPubkey()); {
-			case k.GetReservedBy() == "" && !w.deposits().isWanted(d):
+			case k.GetReservedBy() == "" && !w.deposits().maySign(d):
 			case k.GetReservedBy() == "" && PoolID(k) == 0:
 				spare = append(spare, d)
 			case named:
@@ -136,40 +136,40 @@ func (v *View) lastPaidPool() uint32 {
 
 // DepositStatus returns the reason why deposits are waiting. Its code is empty if they are not waiting.
 func (v *View) DepositStatus() *fsmpb.DepositStatus {
-	return first[*fsmpb.DepositStatus](v.txn, tableStatus, []byte{0})
+	return rowByID[*fsmpb.DepositStatus](v.txn, tableStatus, []byte{0})
 }
 
 // Account returns a funding account by its address (20 bytes), or nil if it is unknown.
 func (v *View) Account(chainID uint64, address []byte) *fsmpb.Account {
-	return first[*fsmpb.Account](v.txn, tableAccounts, accountKey(chainID, address))
+	return rowByID[*fsmpb.Account](v.txn, tableAccounts, accountKey(chainID, address))
 }
 
 // Accounts iterates over all funding accounts.
 func (v *View) Accounts() iter.Seq[*fsmpb.Account] {
-	return lowerBound[*fsmpb.Account](v.txn, tableAccounts, nil)
+	return rowsFrom[*fsmpb.Account](v.txn, tableAccounts, nil)
 }
 
 // Member returns the member with the node ID, or nil if there is none.
 func (v *View) Member(nodeID string) *fsmpb.Member {
-	return first[*fsmpb.Member](v.txn, tableMembers, []byte(nodeID))
+	return rowByID[*fsmpb.Member](v.txn, tableMembers, []byte(nodeID))
 }
 
 // Members iterates over all members by node ID.
 func (v *View) Members() iter.Seq[*fsmpb.Member] {
-	return lowerBound[*fsmpb.Member](v.txn, tableMembers, nil)
+	return rowsFrom[*fsmpb.Member](v.txn, tableMembers, nil)
 }
 
 // Secret returns an encrypted secret by its name, or nil if there is none.
 func (v *View) Secret(name string) *fsmpb.Secret {
-	return first[*fsmpb.Secret](v.txn, tableSecrets, []byte(name))
+	return rowByID[*fsmpb.Secret](v.txn, tableSecrets, []byte(name))
 }
 
 // Audit iterates over the audit records that the state keeps, starting at the sequence number from.
 func (v *View) Audit(from uint64) iter.Seq[*fsmpb.Audit] {
-	return slices.Values(auditLogOf(v.txn).from(from))
+	return slices.Values(auditLogOf(v.txn).recordsFrom(from))
 }
 
-func lowerBound[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
+func rowsFrom[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		must(txn.Ascend(table, indexID, from, func(row any) bool { return yield(rowOf[T](row, nil)) }))
 	}
@@ -266,6 +266,6 @@ func (v *View) IsEmpty() bool {
 	for range v.Pools() {
 		return false
 	}
-	return v.Secret(SecretSeed) == nil && lowest[*fsmpb.Key](v.txn, tableKeys, indexID) == nil &&
-		lowest[*fsmpb.Object](v.txn, tableObjects, indexID) == nil
+	return v.Secret(SecretSeed) == nil && lowestRow[*fsmpb.Key](v.txn, tableKeys, indexID) == nil &&
+		lowestRow[*fsmpb.Object](v.txn, tableObjects, indexID) == nil
 }

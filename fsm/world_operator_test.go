@@ -46,7 +46,7 @@ func (w *world) release() {
 func (w *world) releaseStopped(a *fsmpb.Allocation) {
 	w.stop(func(c *secretCopy) bool { return c.party == a.GetPod().GetUid() })
 	w.try(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence(), Proof: proof(), WaitMs: worldWaitMS})
-	w.gonePods[a.GetPod().GetUid()] = true
+	w.deletedPods[a.GetPod().GetUid()] = true
 }
 
 func (w *world) releaseRunning() {
@@ -68,7 +68,7 @@ func (w *world) export() {
 	}
 	w.reach("export")
 	w.forbid(!destroyed, twoUsers, "%.4x is exported while it runs outside", key)
-	w.handOver(&secretCopy{key: string(key), party: outsider, history: w.historyForOthers(key, id), watermarked: true})
+	w.giveSecretTo(&secretCopy{key: string(key), party: outsider, history: w.historyForOthers(key, id), watermarked: true})
 	w.outside[string(key)] = gone
 	w.exportedAt[string(key)] = w.serial
 }
@@ -231,7 +231,7 @@ func (w *world) repair() {
 		next()
 	}
 	w.pass(waitSlots)
-	for _, k := range w.keys(func(k *fsmpb.Key) bool { return k.GetState() == stateResting }) {
+	for _, k := range w.keys(func(k *fsmpb.Key) bool { return k.GetState() == stateQuarantined }) {
 		w.forbid(!w.unfunded[string(k.GetPubkey())], stuck, "%v", k)
 	}
 	for _, k := range w.keys(w.isInService) {

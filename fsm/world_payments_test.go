@@ -146,7 +146,7 @@ func (w *world) included(attempts []*fsmpb.Attempt) *transaction {
 func (w *world) observe() {
 	for d := range w.view().Deposits(nil) {
 		tx := w.included(d.GetAttempts())
-		if tx == nil || !isOpen(d) {
+		if tx == nil || !isOpenDeposit(d) {
 			continue
 		}
 		first := w.r.observation(lost, d.GetPubkey())

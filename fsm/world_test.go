@@ -178,7 +178,7 @@ func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
 func TestModelFindsTheFaultsOfLevel7(t *testing.T) {
 	t.Parallel()
 	requireHarms(t, GateLevel,
-		wrongOwner, orderRevived, paidForGonePod, paidForImport, podForgotten)
+		wrongOwner, orderRevived, paidForDeletedPod, paidForImport, podForgotten)
 }
 
 func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
@@ -247,7 +247,7 @@ const (
 	canceledPaid       harm = "a canceled deposit is paid again, " +
 		"to an address that the operator has corrected"
 	orderRevived       harm = "an order that the operator has withdrawn is paid"
-	paidForGonePod     harm = "a deposit is paid while a released pod has keys again"
+	paidForDeletedPod  harm = "a deposit is paid while a released pod has keys again"
 	paidForImport      harm = "a deposit is paid in place of an imported key"
 	podForgotten       harm = "a key is used while a pod that the cluster knew has its keystore"
 	rehearsalPays      harm = "a rehearsal signs a transaction"
@@ -794,7 +794,7 @@ func (w *world) try(body proto.Message) Result {
 	before := w.view().Meta().GetFence()
 	result := w.r.do(body)
 	if request, asks := body.(interface{ GetPod() *fsmpb.Pod }); asks {
-		delete(w.gonePods, request.GetPod().GetUid())
+		delete(w.deletedPods, request.GetPod().GetUid())
 	}
 	for a := range w.view().Allocations() {
 		if fence := a.GetFence(); fence > before {

@@ -83,9 +83,9 @@ func (w *world) checkUse(key []byte, party string) {
 	}
 }
 
-// handOver judges a secret that leaves the cluster. Only a successor with slashing protection may skip a wait, and only the
+// giveSecretTo judges a secret that leaves the cluster. Only a successor with slashing protection may skip a wait, and only the
 // one for a pod of its own name.
-func (w *world) handOver(to *secretCopy) {
+func (w *world) giveSecretTo(to *secretCopy) {
 	key := []byte(to.key)
 	w.checkUse(key, to.party)
 	w.forbid(w.banned && w.view().PoolOf(w.view().Key(key)) == sharedPool, orderForgotten, "%s gets the secret of %.4x", to.party, key)
@@ -124,7 +124,7 @@ func (w *world) askKeystores(name string) {
 		if protected {
 			to.history = w.fileForKeystore(key)
 		}
-		w.handOver(to)
+		w.giveSecretTo(to)
 	}
 }
 

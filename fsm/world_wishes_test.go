@@ -18,8 +18,8 @@ const customerPool = "customer"
 type wishes struct {
 	// manifests has the files that the operator applies.
 	manifests map[string]*fsmpb.PoolSettings
-	// gonePods has the UIDs of the pods that were released, and have not asked since.
-	gonePods map[string]bool
+	// deletedPods has the UIDs of the pods that were released, and have not asked since.
+	deletedPods map[string]bool
 	// brought has the keys that were imported so that no deposit is needed.
 	brought map[string]bool
 	// untold is set while the cluster can know of no reason to doubt its backup, because its disks were lost.
@@ -27,7 +27,7 @@ type wishes struct {
 }
 
 func newWishes() wishes {
-	return wishes{manifests: map[string]*fsmpb.PoolSettings{}, gonePods: map[string]bool{}, brought: map[string]bool{}}
+	return wishes{manifests: map[string]*fsmpb.PoolSettings{}, deletedPods: map[string]bool{}, brought: map[string]bool{}}
 }
 
 // applyManifests can leave a disputed withdrawal address undecided.
@@ -69,18 +69,18 @@ func (w *world) askForCustomer() {
 // review tells a restored cluster again what the operator wants. The imported keys that it lacks are given up.
 func (w *world) review() {
 	w.applyManifests()
-	gone := w.listedGonePods(w.view())
-	clear(w.gonePods)
-	for _, a := range gone {
+	deleted := w.listedDeletedPods(w.view())
+	clear(w.deletedPods)
+	for _, a := range deleted {
 		w.releaseStopped(a)
 	}
 	maps.DeleteFunc(w.brought, func(key string, _ bool) bool { return w.view().Key([]byte(key)) == nil })
 	w.untold = false
 }
 
-func (w *world) listedGonePods(v *View) []*fsmpb.Allocation {
+func (w *world) listedDeletedPods(v *View) []*fsmpb.Allocation {
 	return slices.DeleteFunc(slices.Collect(v.Allocations()), func(a *fsmpb.Allocation) bool {
-		return !w.gonePods[a.GetPod().GetUid()] || a.GetProof() != nil
+		return !w.deletedPods[a.GetPod().GetUid()] || a.GetProof() != nil
 	})
 }
 
@@ -91,8 +91,8 @@ func (w *world) checkWanted(v *View, pool string, s *fsmpb.SignedDeposit) {
 		canceled := pool == sharedPool && manifest.GetSharedKeys() == 0
 		w.forbid(canceled || manifest.GetExternal(), orderRevived, "pool %s", pool)
 	}
-	for _, a := range w.listedGonePods(v) {
-		w.forbid(v.PoolName(a.GetPool()) == pool, paidForGonePod, "pod %s", a.GetPod().GetUid())
+	for _, a := range w.listedDeletedPods(v) {
+		w.forbid(v.PoolName(a.GetPool()) == pool, paidForDeletedPod, "pod %s", a.GetPod().GetUid())
 	}
 	for key := range w.brought {
 		w.forbid(pool == DefaultPool && v.Key([]byte(key)) == nil, paidForImport, "%.4x", key)

@@ -28,8 +28,8 @@ type Chain struct {
 	head Head
 	// anchorUnknown is set while the hash of the previous record is unknown. The next record's hash cannot be verified then.
 	anchorUnknown bool
-	// waiting lists the saved record hashes from [Chain.Expect] that still have to be compared with their records.
-	waiting []Head
+	// expected lists the saved record hashes from [Chain.Expect] that still have to be compared with their records.
+	expected []Head
 }
 
 // NewChain returns a chain that starts after anchor, which identifies the record before the first one to verify. If anchor
@@ -42,11 +42,11 @@ func NewChain(anchor Head) *Chain {
 
 // Expect registers heads (sequence number and hash of a record) that the caller saved earlier. When the chain reaches the
 // record with such a number, that record must have the saved hash.
-func (c *Chain) Expect(heads ...Head) { c.waiting = append(c.waiting, heads...) }
+func (c *Chain) Expect(heads ...Head) { c.expected = append(c.expected, heads...) }
 
 // Unseen returns the saved record hashes from [Chain.Expect] that are still unchecked, because verification has not reached
 // their records.
-func (c *Chain) Unseen() []Head { return slices.Clone(c.waiting) }
+func (c *Chain) Unseen() []Head { return slices.Clone(c.expected) }
 
 // Next verifies one record. The error is a [BrokenError].
 func (c *Chain) Next(r Record) error {
@@ -71,12 +71,12 @@ func (c *Chain) compare() error {
 	if c.anchorUnknown {
 		return nil
 	}
-	for _, h := range c.waiting {
+	for _, h := range c.expected {
 		if h.Seq == c.head.Seq && !bytes.Equal(h.Hash, c.head.Hash) {
 			return &BrokenError{Seq: h.Seq, Why: fmt.Sprintf("its hash is %s and was noted as %s: history was rewritten", c.head.Hash, h.Hash)}
 		}
 	}
-	c.waiting = slices.DeleteFunc(c.waiting, func(h Head) bool { return h.Seq == c.head.Seq })
+	c.expected = slices.DeleteFunc(c.expected, func(h Head) bool { return h.Seq == c.head.Seq })
 	return nil
 }
 

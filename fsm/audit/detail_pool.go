@@ -41,7 +41,7 @@ func (p Pool) String() string {
 
 // ParsePool reverses [Pool.String]. If the detail was truncated, Namespaces, Groups and Graffiti can be incomplete.
 func ParsePool(detail string) (p Pool, ok bool) {
-	f := fields{rest: detail}
+	f := fieldReader{rest: detail}
 	if f.skip("keystores") {
 		p.Keystores = new(f.word() == "true")
 	}

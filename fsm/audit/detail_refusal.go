@@ -44,21 +44,21 @@ func valueText(value any) string {
 
 // ParseRefusal parses a [Refusal]. Version 0.1.0 stored sentences instead.
 func ParseRefusal(detail string) (r Refusal, ok bool) {
-	f := fields{rest: detail}
+	f := fieldReader{rest: detail}
 	if strings.HasPrefix(detail, "left-out=") {
 		r.LeftOut = f.number("left-out")
 	}
 	r.Reason = f.word()
-	r.Arguments, ok = arguments(f.rest)
+	r.Arguments, ok = parseArguments(f.rest)
 	if f.failed || !ok {
 		return Refusal{}, false
 	}
 	return r, true
 }
 
-// arguments parses a list of name=value pairs, in which a value with spaces is quoted. Long audit details are truncated, and
+// parseArguments parses a list of name=value pairs, in which a value with spaces is quoted. Long audit details are truncated, and
 // parsing such a list can fail.
-func arguments(list string) (values map[string]string, ok bool) {
+func parseArguments(list string) (values map[string]string, ok bool) {
 	values = make(map[string]string)
 	for list != "" {
 		name, rest, ok := strings.Cut(list, "=")

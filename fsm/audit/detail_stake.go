@@ -30,7 +30,7 @@ func (p StakePlan) String() string {
 
 // ParseStakePlan reverses [StakePlan.String].
 func ParseStakePlan(detail string) (p StakePlan, ok bool) {
-	var f fields
+	var f fieldReader
 	p.ID, f.rest, _ = strings.Cut(detail, ": ")
 	p.Kind = f.word()
 	p.AmountGwei = f.number("gwei")
@@ -58,7 +58,7 @@ func (r StakeResult) String() string {
 
 // ParseStakeResult reverses [StakeResult.String].
 func ParseStakeResult(detail string) (r StakeResult, ok bool) {
-	var f fields
+	var f fieldReader
 	r.ID, f.rest, _ = strings.Cut(detail, ": ")
 	r.State = f.word()
 	r.TxHash = f.bytes("transaction")

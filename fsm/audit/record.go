@@ -144,15 +144,15 @@ func (c EncodedCaller) Sum(r Record, before Hash) Hash {
 func (s hashInput) caller(fields map[string]string) hashInput {
 	var names [8]string
 	s = s.numbers(uint64(len(fields)))
-	for _, name := range namesOf(fields, names[:0]) {
+	for _, name := range appendFieldNames(fields, names[:0]) {
 		s = s.text(name, fields[name])
 	}
 	return s
 }
 
-// namesOf appends a caller's field names, in sorted order, to the given slice. It needs no sort if the caller has only the
+// appendFieldNames appends a caller's field names, in sorted order, to the given slice. It needs no sort if the caller has only the
 // predefined fields.
-func namesOf(caller map[string]string, to []string) []string {
+func appendFieldNames(caller map[string]string, to []string) []string {
 	for _, name := range [...]string{CallerCredential, CallerMethod, CallerName, CallerRemote, CallerRole} {
 		if _, has := caller[name]; has {
 			to = append(to, name)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// pending has rows that were appended to a table and are not in its indexes yet.
-type pending struct {
+// pendingRows has rows that were appended to a table and are not in its indexes yet.
+type pendingRows struct {
 	indexes []appendList
 	// unsorted says for each index whether its entries arrived out of order.
 	unsorted []bool
@@ -60,7 +60,7 @@ func (t *Txn) Append(tableName string, row any) error {
 		return err
 	}
 	if c.pending == nil {
-		c.pending = &pending{indexes: make([]appendList, len(s.indexes)), unsorted: make([]bool, len(s.indexes))}
+		c.pending = &pendingRows{indexes: make([]appendList, len(s.indexes)), unsorted: make([]bool, len(s.indexes))}
 	}
 	first := entryOf(id, row)
 	if last := c.pending.indexes[0].last(); last != nil && compare(last, &first) >= 0 {
@@ -86,7 +86,7 @@ func (t *Txn) Append(tableName string, row any) error {
 }
 
 // add adds one entry to each index. An entry with a nil row means that this index omits the row, so it is skipped.
-func (p *pending) add(all []entry) {
+func (p *pendingRows) add(all []entry) {
 	for n := range all {
 		if all[n].row == nil {
 			continue
@@ -99,7 +99,7 @@ func (p *pending) add(all []entry) {
 }
 
 // indexPending builds the indexes of the appended rows.
-func (c *change) indexPending() {
+func (c *tableChange) indexPending() {
 	if c.pending == nil {
 		return
 	}

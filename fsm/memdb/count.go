@@ -34,10 +34,10 @@ func (t *tree) rank(reached func(key string) bool) (before int) {
 
 func entriesIn(subtrees []*node) (sum int) {
 	for _, n := range subtrees {
-		sum += len(n.entries) + n.below
+		sum += len(n.entries) + n.entriesBelow
 	}
 	return sum
 }
 
 // recount must be called after a node has gained or lost children.
-func (n *node) recount() { n.below = entriesIn(n.children) }
+func (n *node) recount() { n.entriesBelow = entriesIn(n.children) }

@@ -65,5 +65,5 @@ func (db *MemDB) Txn(write bool) *Txn {
 		return db.root.Load()
 	}
 	db.writer.Lock()
-	return &Txn{db: db, tables: db.root.Load().tables, write: make([]*change, len(db.layout.list))}
+	return &Txn{db: db, tables: db.root.Load().tables, write: make([]*tableChange, len(db.layout.list))}
 }

@@ -61,7 +61,7 @@ type tableLayout struct {
 	names []string
 }
 
-func (t *tableLayout) number(index string) (int, error) {
+func (t *tableLayout) indexNumber(index string) (int, error) {
 	if n := slices.Index(t.names, index); n >= 0 {
 		return n, nil
 	}

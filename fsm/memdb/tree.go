@@ -62,8 +62,8 @@ type node struct {
 	children []*node
 	// shared is set while another node uses the same slice of entries (see [node.ownEntries]).
 	shared bool
-	// below is the number of entries in the subtrees of the children.
-	below int
+	// entriesBelow is the number of entries in the subtrees of the children.
+	entriesBelow int
 }
 
 // These constants limit the entries in a node. Only the root can have fewer than the minimum. Small nodes keep copies cheap.
@@ -161,13 +161,13 @@ func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	return len(n.children) == 0 || n.children[at].ascend(from, yield)
 }
 
-// changeable returns a node that the given owner may change: n itself, or a copy if another tree owns n. The copy shares n's
+// mutableFor returns a node that the given owner may change: n itself, or a copy if another tree owns n. The copy shares n's
 // entries, because most changes of an inner node only replace a child.
-func (n *node) changeable(own *owner) *node {
+func (n *node) mutableFor(own *owner) *node {
 	if n.own == own {
 		return n
 	}
-	c := &node{own: own, entries: n.entries, shared: true, below: n.below}
+	c := &node{own: own, entries: n.entries, shared: true, entriesBelow: n.entriesBelow}
 	if len(n.children) > 0 {
 		c.children = make([]*node, len(n.children), maxEntries+1)
 		copy(c.children, n.children)
@@ -186,8 +186,8 @@ func (n *node) ownEntries() *node {
 	return n
 }
 
-// child returns a child that may be changed.
-func (n *node) child(at int) *node {
-	n.children[at] = n.children[at].changeable(n.own)
+// mutableChild returns a child that may be changed.
+func (n *node) mutableChild(at int) *node {
+	n.children[at] = n.children[at].mutableFor(n.own)
 	return n.children[at]
 }

@@ -32,7 +32,7 @@ func depth(t rapid.TB, n *node, root bool) int {
 	t.Helper()
 	require.LessOrEqual(t, len(n.entries), maxEntries)
 	require.GreaterOrEqual(t, len(n.entries), leastOf(root))
-	require.Equal(t, entriesIn(n.children), n.below)
+	require.Equal(t, entriesIn(n.children), n.entriesBelow)
 	if len(n.children) == 0 {
 		return 0
 	}

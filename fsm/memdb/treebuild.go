@@ -26,7 +26,7 @@ func buildNode(own *owner, entries []entry, capacity int) *node {
 	}
 	childCapacity := (capacity+1)/(maxEntries+1) - 1
 	parts := (len(entries) + 1 + childCapacity) / (childCapacity + 1)
-	n.below = len(entries) - (parts - 1)
+	n.entriesBelow = len(entries) - (parts - 1)
 	n.entries = make([]entry, 0, parts-1)
 	n.children = make([]*node, 0, parts)
 	for left := parts; left > 0; left-- {

@@ -7,7 +7,7 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 	if t.root == nil {
 		t.root = &node{own: t.own}
 	}
-	t.root = t.root.changeable(t.own)
+	t.root = t.root.mutableFor(t.own)
 	if len(t.root.entries) == maxEntries {
 		middle, right := t.root.split()
 		t.root = &node{
@@ -53,17 +53,17 @@ func (n *node) insert(e entry) (old entry, replaced bool) {
 			n.entries = slices.Insert(n.ownEntries().entries, at, e)
 			return entry{}, false
 		}
-		if c := n.child(at); len(c.entries) == maxEntries {
+		if c := n.mutableChild(at); len(c.entries) == maxEntries {
 			middle, right := c.split()
 			n.entries = slices.Insert(n.ownEntries().entries, at, middle)
 			n.children = slices.Insert(n.children, at+1, right)
-			n.below--
+			n.entriesBelow--
 			// The split has moved entries, so the node must be searched again.
 			continue
 		}
 		old, replaced = n.children[at].insert(e)
 		if !replaced {
-			n.below++
+			n.entriesBelow++
 		}
 		return old, replaced
 	}
@@ -74,7 +74,7 @@ func (t *tree) Delete(e entry) (entry, bool) {
 	if t.root == nil {
 		return entry{}, false
 	}
-	t.root = t.root.changeable(t.own)
+	t.root = t.root.mutableFor(t.own)
 	out, found := t.root.remove(&e)
 	if found {
 		t.size--
@@ -110,30 +110,30 @@ func (n *node) remove(e *entry) (entry, bool) {
 			return out, true
 		case len(n.children[at].entries) <= minEntries:
 			// Filling may move the entry, so the loop searches the node again.
-			n.fill(at)
+			n.growChild(at)
 		case found:
 			out := n.ownEntries().entries[at]
 			// The entry's predecessor takes its place.
-			n.entries[at], _ = n.child(at).remove(nil)
-			n.below--
+			n.entries[at], _ = n.mutableChild(at).remove(nil)
+			n.entriesBelow--
 			return out, true
 		default:
-			out, removed := n.child(at).remove(e)
+			out, removed := n.mutableChild(at).remove(e)
 			if removed {
-				n.below--
+				n.entriesBelow--
 			}
 			return out, removed
 		}
 	}
 }
 
-// fill gives a child one more entry from a neighboring child, or merges the two if the neighbor has none to spare.
-func (n *node) fill(at int) {
+// growChild gives a child one more entry from a neighboring child, or merges the two if the neighbor has none to spare.
+func (n *node) growChild(at int) {
 	n.ownEntries()
 	switch {
 	case at > 0 && len(n.children[at-1].entries) > minEntries:
-		left := n.child(at - 1).ownEntries()
-		c := n.child(at).ownEntries()
+		left := n.mutableChild(at - 1).ownEntries()
+		c := n.mutableChild(at).ownEntries()
 		last := len(left.entries) - 1
 		c.entries = slices.Insert(c.entries, 0, n.entries[at-1])
 		n.entries[at-1] = left.entries[last]
@@ -145,8 +145,8 @@ func (n *node) fill(at int) {
 			c.recount()
 		}
 	case at < len(n.entries) && len(n.children[at+1].entries) > minEntries:
-		c := n.child(at).ownEntries()
-		right := n.child(at + 1).ownEntries()
+		c := n.mutableChild(at).ownEntries()
+		right := n.mutableChild(at + 1).ownEntries()
 		c.entries = append(c.entries, n.entries[at])
 		n.entries[at] = right.entries[0]
 		right.entries = slices.Delete(right.entries, 0, 1)
@@ -160,13 +160,13 @@ func (n *node) fill(at int) {
 		if at == len(n.entries) {
 			at--
 		}
-		c := n.child(at).ownEntries()
+		c := n.mutableChild(at).ownEntries()
 		right := n.children[at+1]
 		c.entries = append(append(c.entries, n.entries[at]), right.entries...)
 		c.children = append(c.children, right.children...)
 		n.entries = slices.Delete(n.entries, at, at+1)
 		n.children = slices.Delete(n.children, at+1, at+2)
 		c.recount()
-		n.below++
+		n.entriesBelow++
 	}
 }

@@ -12,11 +12,11 @@ type Txn struct {
 	db     *MemDB
 	tables []*table
 	// write has the changes by table. It is nil if the transaction only reads or has ended.
-	write []*change
+	write []*tableChange
 }
 
-// change collects a transaction's modifications to one table.
-type change struct {
+// tableChange collects a transaction's modifications to one table.
+type tableChange struct {
 	table *table
 	// own says for each index whether the transaction already has its private copy. Indexes are copied on the first write.
 	own []bool
@@ -24,7 +24,7 @@ type change struct {
 	// lists each bucket with a changed row once.
 	rows []uint8
 	// pending has the appended rows that are not indexed yet. It is nil if there are none.
-	pending *pending
+	pending *pendingRows
 }
 
 func (t *Txn) table(name string) (*table, int, error) {
@@ -46,7 +46,7 @@ func (t *Txn) index(tableName, index string) (rows *tree, own bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	n, err := tab.layout.number(index)
+	n, err := tab.layout.indexNumber(index)
 	if err != nil {
 		return nil, false, err
 	}
@@ -139,7 +139,7 @@ func (t *Txn) Insert(tableName string, row any) error {
 }
 
 // removeOld removes a replaced row from an index, unless the new row has the same key.
-func (c *change) removeOld(n int, old any, key []byte, in bool) error {
+func (c *tableChange) removeOld(n int, old any, key []byte, in bool) error {
 	x := c.table.layout.indexes[n]
 	was, ok, err := x.key(c.table.layout.name, old)
 	if err != nil {
@@ -172,7 +172,7 @@ func (t *Txn) Delete(tableName string, row any) error {
 }
 
 // changeOf returns the transaction's pending changes to the row's table, and the row's ID.
-func (t *Txn) changeOf(tableName string, row any) (c *change, id []byte, err error) {
+func (t *Txn) changeOf(tableName string, row any) (c *tableChange, id []byte, err error) {
 	c, err = t.change(tableName)
 	if err != nil {
 		return nil, nil, err
@@ -182,7 +182,7 @@ func (t *Txn) changeOf(tableName string, row any) (c *change, id []byte, err err
 }
 
 // change returns the transaction's pending changes to a table. It creates that record on first use.
-func (t *Txn) change(tableName string) (*change, error) {
+func (t *Txn) change(tableName string) (*tableChange, error) {
 	c, err := t.changeUnindexed(tableName)
 	if err == nil {
 		c.indexPending()
@@ -191,7 +191,7 @@ func (t *Txn) change(tableName string) (*change, error) {
 }
 
 // changeUnindexed is like [Txn.change], but does not add the rows that [Txn.Append] has buffered to the indexes.
-func (t *Txn) changeUnindexed(tableName string) (*change, error) {
+func (t *Txn) changeUnindexed(tableName string) (*tableChange, error) {
 	n := slices.Index(t.db.layout.names, tableName)
 	switch {
 	case n < 0:
@@ -202,13 +202,13 @@ func (t *Txn) changeUnindexed(tableName string) (*change, error) {
 		tab := t.tables[n]
 		own := *tab
 		own.indexes = slices.Clone(tab.indexes)
-		t.write[n] = &change{table: &own, own: make([]bool, len(own.indexes))}
+		t.write[n] = &tableChange{table: &own, own: make([]bool, len(own.indexes))}
 	}
 	return t.write[n], nil
 }
 
 // index returns an index that the transaction can change.
-func (c *change) index(n int) *tree {
+func (c *tableChange) index(n int) *tree {
 	if !c.own[n] {
 		c.table.indexes[n] = c.table.indexes[n].Clone()
 		c.own[n] = true
@@ -216,7 +216,7 @@ func (c *change) index(n int) *tree {
 	return c.table.indexes[n]
 }
 
-func (t *Txn) markRowChanged(c *change, id []byte) {
+func (t *Txn) markRowChanged(c *tableChange, id []byte) {
 	if !c.table.layout.watchRows {
 		return
 	}

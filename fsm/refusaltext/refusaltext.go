@@ -18,7 +18,7 @@ import (
 // stores complete sentences.
 func Of(detail string) string {
 	refusal, ok := audit.ParseRefusal(detail)
-	text, known := words[refusal.Reason]
+	text, known := messages[refusal.Reason]
 	if !known || !ok {
 		return detail
 	}

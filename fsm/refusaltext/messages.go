@@ -1,7 +1,7 @@
 package refusaltext
 
-// words has the message for each reason. The names of arguments are in braces.
-var words = map[string]string{ //nolint:gosec // no credentials
+// messages has the message for each reason. The names of arguments are in braces.
+var messages = map[string]string{ //nolint:gosec // no credentials
 	"account-incomplete": "a funding account needs a chain ID, a genesis hash, an address and a nonce below 2^63",
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
 	"account-stopped":    "deposits from funding account {account} on chain {chain} are stopped: {reason}",
