@@ -113,7 +113,7 @@ func TestStepDown(t *testing.T) {
 	})
 }
 
-func TestWhoLeavesDoesNotLeadAgain(t *testing.T) {
+func TestNodeDoesNotLeadAfterStepDown(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -86,9 +86,9 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	n := s.node
 	result := outcomeOf(o.err)
 	took := time.Since(began)
-	n.metrics.command(cmd, result)
-	n.metrics.commandTook.Observe(took.Seconds())
-	n.noteOrigin(ctx, cmd, o)
+	n.metrics.countCommand(cmd, result)
+	n.metrics.commandDuration.Observe(took.Seconds())
+	n.recordTraceOrigin(ctx, cmd, o)
 	if span.IsRecording() {
 		s.trace(ctx, span, cmd, began, o)
 		tracing.End(span, o.err, result)
@@ -134,9 +134,9 @@ func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command
 	step("apply", o.timing.began, o.timing.ended)
 }
 
-// noteOrigin records which request asked for a pod's keys or acted on a logical cloud. The controller that later does the
+// recordTraceOrigin records which request asked for a pod's keys or acted on a logical cloud. The controller that later does the
 // work can then refer to that request.
-func (n *Node) noteOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
+func (n *Node) recordTraceOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
 	object := ""
 	switch b := cmd.GetBody().(type) {
 	case *fsmpb.Command_Allocate:

@@ -40,7 +40,7 @@ type Config struct {
 	// default.
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader may be out of contact with a quorum before it steps down. The default and the maximum
-	// are HeartbeatTimeout. No safety rests on the lease: reads ask a majority, and writes are committed by one.
+	// are HeartbeatTimeout. No safety depends on the lease: reads ask a majority, and writes are committed by one.
 	LeaseTimeout time.Duration
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration

@@ -33,45 +33,45 @@ type controllerFunc struct {
 }
 
 // Name implements Controller.
-func (d controllerFunc) Name() string { return d.name }
+func (c controllerFunc) Name() string { return c.name }
 
 // Run implements Controller.
-func (d controllerFunc) Run(ctx context.Context, s *Session) error { return d.run(ctx, s) }
+func (c controllerFunc) Run(ctx context.Context, s *Session) error { return c.run(ctx, s) }
 
 // runController runs a controller, and restarts it whenever it returns before the session has ended. It first waits until
 // the controller has returned from the previous session.
-func (s *Session) runController(ctx context.Context, d Controller) {
+func (s *Session) runController(ctx context.Context, controller Controller) {
 	stopped := make(chan struct{})
 	defer close(stopped)
-	if !s.node.claimController(ctx, d.Name(), stopped) {
+	if !s.node.claimController(ctx, controller.Name(), stopped) {
 		return
 	}
-	defer s.node.working.Delete(d.Name())
+	defer s.node.controllerDone.Delete(controller.Name())
 	defer context.AfterFunc(ctx, func() {
 		if s.node.isStuck(stopped) {
-			s.node.fail(fmt.Errorf("%w: %s", errStuck, d.Name()))
+			s.node.fail(fmt.Errorf("%w: %s", errStuck, controller.Name()))
 		}
 	})()
 	for {
-		err := d.Run(ctx, s)
+		err := controller.Run(ctx, s)
 		if ctx.Err() != nil {
 			return
 		}
-		s.node.log.Warn("controller failed: restarting", "duty", d.Name(), "error", err)
-		if sleep.For(ctx, controllerPause) != nil {
+		s.node.log.Warn("controller failed: restarting", "duty", controller.Name(), "error", err)
+		if sleep.For(ctx, controllerRestartDelay) != nil {
 			return
 		}
 	}
 }
 
-const controllerPause = time.Second
+const controllerRestartDelay = time.Second
 
 // claimController keeps a controller from running twice at once. It waits until the controller's previous run has stopped, and
 // then registers the new run. The caller must close the channel stopped when the new run ends. claimController returns false
 // if the context ends first.
 func (n *Node) claimController(ctx context.Context, name string, stopped <-chan struct{}) bool {
 	for {
-		stored, running := n.working.LoadOrStore(name, stopped)
+		stored, running := n.controllerDone.LoadOrStore(name, stopped)
 		if !running {
 			return true
 		}
@@ -87,7 +87,7 @@ func (n *Node) claimController(ctx context.Context, name string, stopped <-chan 
 // activeControllers returns the names of running controllers.
 func (n *Node) activeControllers() string {
 	var names []string
-	for name := range n.working.Range {
+	for name := range n.controllerDone.Range {
 		if name, ok := name.(string); ok {
 			names = append(names, name)
 		}
@@ -101,16 +101,16 @@ const confirmInterval = 500 * time.Millisecond
 // AfterRestoreConfirmed wraps a controller so that it does not start while a restore awaits the operator's confirmation.
 // Until then, the restored state may not match the pods and clouds that really exist. Checking at the start is enough,
 // because every restore begins a new leadership session, which restarts all controllers.
-func AfterRestoreConfirmed(d Controller) Controller {
-	return ControllerFunc(d.Name(), func(ctx context.Context, s *Session) error {
+func AfterRestoreConfirmed(controller Controller) Controller {
+	return ControllerFunc(controller.Name(), func(ctx context.Context, s *Session) error {
 		if s.View().RestoreOpen() {
-			s.node.log.Warn("controller waits for restore confirmation", "duty", d.Name())
+			s.node.log.Warn("controller waits for restore confirmation", "duty", controller.Name())
 		}
 		for s.View().RestoreOpen() {
 			if sleep.For(ctx, confirmInterval) != nil {
 				return ctx.Err()
 			}
 		}
-		return d.Run(ctx, s)
+		return controller.Run(ctx, s)
 	})
 }

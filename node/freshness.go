@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	// trustFor is how far a state may be behind and still count as current. It is longer than an election.
-	trustFor = 5 * time.Second
+	// maxStaleness is how far a state may be behind and still count as current. It is longer than an election.
+	maxStaleness = 5 * time.Second
 	// progressInterval is how often a node asks for the leader's progress.
 	progressInterval = 500 * time.Millisecond
-	// questionRetry is the pause after a question that no leader answered. A change of leader ends it early.
-	questionRetry = 50 * time.Millisecond
+	// queryRetryDelay is the pause after a question that no leader answered. A change of leader ends it early.
+	queryRetryDelay = 50 * time.Millisecond
 )
 
 // Freshness knows whether a node's state is current: whether the node has applied all that the leader had applied at some
@@ -50,11 +50,11 @@ type Freshness struct {
 
 // leaderProgress says that no change beyond a log index had been acknowledged when this node asked.
 type leaderProgress struct {
-	asked time.Time
-	index uint64
+	queriedAt time.Time
+	index     uint64
 }
 
-func (p leaderProgress) expired() bool { return time.Since(p.asked) > trustFor }
+func (p leaderProgress) expired() bool { return time.Since(p.queriedAt) > maxStaleness }
 
 // NewFreshness returns the [Freshness] of an open node. It must be run, and served to the other members at [FreshnessPath].
 func NewFreshness(n *Node) *Freshness {
@@ -83,17 +83,17 @@ func (f *Freshness) Run(ctx context.Context) {
 		}
 		pause := progressInterval
 		if f.learnProgress(ctx) != nil {
-			pause = questionRetry
+			pause = queryRetryDelay
 		}
 		sleep.UnlessCalled(ctx, pause, leaderChanged)
 	}
 }
 
 func (f *Freshness) learnProgress(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, trustFor)
+	ctx, cancel := context.WithTimeout(ctx, maxStaleness)
 	defer cancel()
-	asked := time.Now()
-	answer, err := f.ask(ctx, freshnessQuestion{})
+	queriedAt := time.Now()
+	answer, err := f.queryLeader(ctx, freshnessQuestion{})
 	if errors.Is(err, errOlderLeader) && f.node.CaughtUp().OK {
 		// During an upgrade, the best proof is that this node has caught up once and reaches the leader.
 		err = nil
@@ -104,7 +104,7 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.progress = slices.DeleteFunc(f.progress, leaderProgress.expired)
-	f.progress = append(f.progress, leaderProgress{asked: asked, index: answer.Index})
+	f.progress = append(f.progress, leaderProgress{queriedAt: queriedAt, index: answer.Index})
 	return nil
 }
 
@@ -112,7 +112,7 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 func (f *Freshness) ranSteadily() bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return slices.ContainsFunc(f.progress, func(p leaderProgress) bool { return time.Since(p.asked) < 2*progressInterval })
+	return slices.ContainsFunc(f.progress, func(p leaderProgress) bool { return time.Since(p.queriedAt) < 2*progressInterval })
 }
 
 // FreshnessPath is the URL path on the Raft port where a [Freshness] answers the other members.
@@ -153,7 +153,7 @@ func (f *Freshness) LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*
 	}
 	for {
 		leaderChanged := f.node.AwaitLeader(ctx)
-		answer, err := f.ask(ctx, freshnessQuestion{TokenHash: hash[:]})
+		answer, err := f.queryLeader(ctx, freshnessQuestion{TokenHash: hash[:]})
 		switch {
 		case err == nil:
 			return answer.token()
@@ -162,7 +162,7 @@ func (f *Freshness) LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*
 		case errors.Is(err, errNoLeader), ctx.Err() != nil:
 			return nil, err
 		}
-		sleep.UnlessCalled(ctx, questionRetry, leaderChanged)
+		sleep.UnlessCalled(ctx, queryRetryDelay, leaderChanged)
 	}
 }
 
@@ -177,8 +177,8 @@ func (a freshnessAnswer) token() (*fsmpb.Token, error) {
 	return token, nil
 }
 
-// ask puts a question to the leader, which can be this node.
-func (f *Freshness) ask(ctx context.Context, q freshnessQuestion) (freshnessAnswer, error) {
+// queryLeader puts a question to the leader, which can be this node.
+func (f *Freshness) queryLeader(ctx context.Context, q freshnessQuestion) (freshnessAnswer, error) {
 	ctx, cancel := f.node.UntilLeaderChanges(ctx)
 	defer cancel()
 	if f.node.raft.State() == raft.Leader {

@@ -51,7 +51,7 @@ func TestMajorityStaysCurrentThroughElection(t *testing.T) {
 		old := c.leader()
 		c.isolate(old, true)
 		others := c.others(old)
-		require.Never(t, func() bool { return !all[others[0]].Current() || !all[others[1]].Current() }, 2*trustFor, 20*time.Millisecond)
+		require.Never(t, func() bool { return !all[others[0]].Current() || !all[others[1]].Current() }, 2*maxStaleness, 20*time.Millisecond)
 		require.False(t, all[old].Current())
 		require.True(t, all[old].WasCurrent())
 	})

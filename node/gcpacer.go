@@ -9,9 +9,9 @@ import (
 
 const (
 	// minGarbage is how many bytes of garbage accumulate before a collection.
-	minGarbage   = 128 << 20
-	usualPercent = 100 // This is Go's default GOGC, in percent of the live heap.
-	mostPercent  = 1600
+	minGarbage       = 128 << 20
+	defaultGCPercent = 100 // This is Go's default GOGC, in percent of the live heap.
+	maxGCPercent     = 1600
 )
 
 // PaceGarbageCollection lets at least 128 MiB of garbage accumulate before a collection. Go
@@ -22,28 +22,28 @@ const (
 // several times its size.
 func PaceGarbageCollection() {
 	if os.Getenv("GOGC") == "" {
-		(&pacer{percent: usualPercent}).look()
+		(&gcPacer{percent: defaultGCPercent}).adjust()
 	}
 }
 
-// pacer adjusts GOGC to the size of the heap after each collection.
-type pacer struct {
+// gcPacer adjusts GOGC to the size of the heap after each collection.
+type gcPacer struct {
 	percent int
 	_       [32]byte // The pacer runs as a finalizer. It is padded because Go may never finalize very small objects.
 }
 
-func (p *pacer) look() {
+func (p *gcPacer) adjust() {
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	runtimemetrics.Read(live)
-	if want := percentFor(live[0].Value.Uint64()); want < p.percent*9/10 || want > p.percent*11/10 {
+	if want := gcPercentFor(live[0].Value.Uint64()); want < p.percent*9/10 || want > p.percent*11/10 {
 		p.percent = want
 		debug.SetGCPercent(want)
 	}
-	next := &pacer{percent: p.percent}
-	runtime.SetFinalizer(next, (*pacer).look)
+	next := &gcPacer{percent: p.percent}
+	runtime.SetFinalizer(next, (*gcPacer).adjust)
 }
 
-// percentFor returns GOGC for a live heap of this many bytes.
-func percentFor(live uint64) int {
-	return int(min(max(usualPercent, minGarbage*100/max(live, 1)), mostPercent))
+// gcPercentFor returns GOGC for a live heap of this many bytes.
+func gcPercentFor(live uint64) int {
+	return int(min(max(defaultGCPercent, minGarbage*100/max(live, 1)), maxGCPercent))
 }

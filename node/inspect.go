@@ -37,11 +37,11 @@ type Inspection struct {
 	View *fsm.View
 }
 
-// stopped is the locked data folder of a stopped node.
-type stopped struct {
-	folder  *datadir.Folder
-	machine *fsm.StateMachine
-	found   Inspection
+// stoppedNode is the locked data folder of a stopped node.
+type stoppedNode struct {
+	folder       *datadir.Folder
+	stateMachine *fsm.StateMachine
+	inspection   Inspection
 }
 
 // Inspect reads the data folder of a stopped node and changes nothing. The error wraps
@@ -51,15 +51,15 @@ func Inspect(dataDir string, log *slog.Logger) (Inspection, error) {
 	if err != nil {
 		return Inspection{}, err
 	}
-	return s.found, s.folder.Close()
+	return s.inspection, s.folder.Close()
 }
 
-func openStopped(dataDir string, log *slog.Logger) (*stopped, error) {
+func openStopped(dataDir string, log *slog.Logger) (*stoppedNode, error) {
 	folder, err := datadir.OpenExisting(dataDir)
 	if err != nil {
 		return nil, datadir.WithNextStep(err)
 	}
-	s := &stopped{folder: folder}
+	s := &stoppedNode{folder: folder}
 	err = folder.OpenStoresReadOnly(offlineStores(log))
 	if err == nil {
 		err = s.read()
@@ -79,8 +79,8 @@ func offlineStores(log *slog.Logger) datadir.StoreConfig {
 }
 
 // read restores the newest intact snapshot and applies the log after it.
-func (s *stopped) read() error {
-	f := &s.found
+func (s *stoppedNode) read() error {
+	f := &s.inspection
 	f.NodeID = s.folder.NodeID()
 	var err error
 	f.FirstIndex, err = s.folder.Log.FirstIndex()
@@ -108,7 +108,7 @@ func (s *stopped) read() error {
 	if s.folder.Log.GetLog(f.LastIndex, &newest) == nil {
 		f.LastAt = newest.AppendedAt
 	}
-	f.View = s.machine.View()
+	f.View = s.stateMachine.View()
 	f.ClusterID, _ = s.folder.Cluster()
 	if f.View.Meta().GetClusterId() != "" {
 		f.ClusterID = f.View.Meta().GetClusterId()
@@ -116,15 +116,15 @@ func (s *stopped) read() error {
 	return nil
 }
 
-func (s *stopped) restore() error {
-	f := &s.found
+func (s *stoppedNode) restore() error {
+	f := &s.inspection
 	list, err := s.folder.Snapshots.List() // The newest snapshot comes first.
 	if err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
 	var failures []error
 	for _, meta := range list {
-		s.machine = fsm.New()
+		s.stateMachine = fsm.New()
 		if err := s.restoreOne(meta.ID); err != nil {
 			failures = append(failures, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
@@ -136,19 +136,19 @@ func (s *stopped) restore() error {
 		f.Members = membersOf(meta.Configuration)
 		return nil
 	}
-	s.machine = fsm.New()
+	s.stateMachine = fsm.New()
 	if f.FirstIndex == 1 { // The log is complete, so no snapshot is needed.
 		return nil
 	}
 	return errors.Join(failures...)
 }
 
-func (s *stopped) restoreOne(id string) error {
+func (s *stoppedNode) restoreOne(id string) error {
 	_, in, err := s.folder.Snapshots.Open(id)
 	if err != nil {
 		return err
 	}
-	err = s.machine.Restore(in)
+	err = s.stateMachine.Restore(in)
 	if err == nil {
 		_, err = io.Copy(io.Discard, in)
 	}
@@ -156,8 +156,8 @@ func (s *stopped) restoreOne(id string) error {
 }
 
 // replay applies the log entries after the snapshot.
-func (s *stopped) replay(last uint64) error {
-	f := &s.found
+func (s *stoppedNode) replay(last uint64) error {
+	f := &s.inspection
 	for index := f.SnapshotIndex + 1; index <= last; index++ {
 		var entry raft.Log
 		if err := s.folder.Log.GetLog(index, &entry); err != nil {
@@ -165,7 +165,7 @@ func (s *stopped) replay(last uint64) error {
 		}
 		switch entry.Type {
 		case raft.LogCommand:
-			if _, err := s.machine.Apply(entry.Index, entry.Term, entry.Data); err != nil {
+			if _, err := s.stateMachine.Apply(entry.Index, entry.Term, entry.Data); err != nil {
 				return err
 			}
 		case raft.LogConfiguration:

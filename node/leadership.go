@@ -30,13 +30,13 @@ import (
 //   - A node has at most one session. The next one begins only when the previous one accepts no
 //     more proposals.
 //   - A session that does not end in time stops the node ([Node.isStuck]). So does a new leader
-//     that keeps its leadership, but cannot commit ([Node.commit]).
+//     that keeps its leadership, but cannot commit ([Node.retryUntilCommitted]).
 
-// followLeadership calls start each time that this node becomes the leader. start returns a
-// function, end, which must stop the leader's work and wait for it. followLeadership calls end for
+// watchLeadership calls start each time that this node becomes the leader. start returns a
+// function, end, which must stop the leader's work and wait for it. watchLeadership calls end for
 // every value that arrives on the channel, even for true: two true values in a row mean that
 // leadership was lost and regained.
-func followLeadership(
+func watchLeadership(
 	ctx context.Context,
 	leading <-chan bool,
 	start func(context.Context) (end func()),
@@ -182,8 +182,8 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 		return 0, fmt.Errorf("encode session: %w", err)
 	}
 	var term uint64
-	err = n.commit(ctx, "session", func() error {
-		results, err := applied(n.raft.Apply(entry, n.cfg.CommitTimeout), 1)
+	err = n.retryUntilCommitted(ctx, "session", func() error {
+		results, err := awaitResults(n.raft.Apply(entry, n.cfg.CommitTimeout), 1)
 		if err != nil {
 			return err
 		}
@@ -198,10 +198,10 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	return term, err
 }
 
-// commit repeats a Raft operation of a new leader until it succeeds. A leader that cannot
+// retryUntilCommitted repeats a Raft operation of a new leader until it succeeds. A leader that cannot
 // commit for CommitTimeout does not recover, so the process must restart. The context ends
 // when leadership is lost.
-func (n *Node) commit(ctx context.Context, what string, op func() error) error {
+func (n *Node) retryUntilCommitted(ctx context.Context, what string, op func() error) error {
 	deadline := time.Now().Add(n.cfg.CommitTimeout)
 	for {
 		applied := n.replica.applied.Load()

@@ -22,7 +22,7 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-func TestEveryWordEndsTheSession(t *testing.T) {
+func TestEveryLeadershipNotificationEndsTheSession(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var said []string
@@ -36,9 +36,9 @@ func TestEveryWordEndsTheSession(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		leading := make(chan bool)
 		var running sync.WaitGroup
-		running.Go(func() { followLeadership(ctx, leading, start) })
-		for _, word := range []bool{false, true, true, false, false, true} {
-			leading <- word
+		running.Go(func() { watchLeadership(ctx, leading, start) })
+		for _, notification := range []bool{false, true, true, false, false, true} {
+			leading <- notification
 		}
 		cancel()
 		running.Wait()
@@ -71,7 +71,7 @@ func TestCommit(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), tc.lost)
 				defer cancel()
 				began := time.Now()
-				err := s.node.commit(ctx, "test", func() error { return tc.err })
+				err := s.node.retryUntilCommitted(ctx, "test", func() error { return tc.err })
 				if tc.want == nil {
 					require.NoError(t, err)
 				} else {
@@ -156,7 +156,7 @@ func TestControllerIsStartedAgain(t *testing.T) {
 	})
 }
 
-func TestSealedNodeHandsOver(t *testing.T) {
+func TestSealedNodeTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(m *member) {
@@ -168,7 +168,7 @@ func TestSealedNodeHandsOver(t *testing.T) {
 		c.done("x")
 		// The sealed members are elected, and transfer leadership back.
 		for _, m := range c.members[:2] {
-			eventually(t, "hand over to "+m.Name(), func() bool {
+			eventually(t, "leadership transfer to "+m.Name(), func() bool {
 				return c.members[2].raft.LeadershipTransferToServer(raft.ServerID(m.ID()), raft.ServerAddress(m.address)).Error() == nil
 			})
 			require.Equal(t, "n3", c.leader().Name())
@@ -336,12 +336,12 @@ func TestNewSessionAfterARestore(t *testing.T) {
 		_, err := leader.Propose(t.Context(),
 			fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: 1}))
 		require.NoError(t, err)
-		away := c.members[0]
-		if away == leader {
-			away = c.members[1]
+		unreachable := c.members[0]
+		if unreachable == leader {
+			unreachable = c.members[1]
 		}
 		before := leader.ClusterID()
-		away.down()
+		unreachable.down()
 
 		other := newCluster(t, 1)
 		from := other.leader()
@@ -365,7 +365,7 @@ func TestNewSessionAfterARestore(t *testing.T) {
 		require.Equal(t, uint64(0), <-started)
 		require.Equal(t, uint64(1), <-started, "controllers start again, with the restored state")
 
-		away.up()
+		unreachable.up()
 		for _, m := range c.members {
 			eventually(t, "the backup's cluster on every node", func() bool { return m.ClusterID() == from.ClusterID() })
 			eventually(t, "the same state", func() bool { return m.View().Hash() == leader.View().Hash() })

@@ -117,7 +117,7 @@ const changeTimeout = 2 * time.Second
 // The error wraps [ErrUnknownOutcome] if the member may have been added. After any other error nothing was changed; the
 // error wraps [ErrNotLeader] if this node does not lead.
 func (n *Node) AddNonvoter(id, address string, index uint64) error {
-	return n.change("add "+id, index, func() raft.IndexFuture {
+	return n.changeMembers("add "+id, index, func() raft.IndexFuture {
 		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
@@ -125,7 +125,7 @@ func (n *Node) AddNonvoter(id, address string, index uint64) error {
 // Promote makes a member a voter. See [Node.AddNonvoter] for the index and the errors. The member should have caught up,
 // since the quorum may depend on it immediately.
 func (n *Node) Promote(id, address string, index uint64) error {
-	return n.change("promote "+id, index, func() raft.IndexFuture {
+	return n.changeMembers("promote "+id, index, func() raft.IndexFuture {
 		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
@@ -133,12 +133,12 @@ func (n *Node) Promote(id, address string, index uint64) error {
 // Remove removes a member. See [Node.AddNonvoter] for the index and the errors. The caller must check that the remaining
 // members have a quorum.
 func (n *Node) Remove(id string, index uint64) error {
-	return n.change("remove "+id, index, func() raft.IndexFuture {
+	return n.changeMembers("remove "+id, index, func() raft.IndexFuture {
 		return n.raft.RemoveServer(raft.ServerID(id), index, changeTimeout)
 	})
 }
 
-func (n *Node) change(what string, index uint64, begin func() raft.IndexFuture) error {
+func (n *Node) changeMembers(what string, index uint64, begin func() raft.IndexFuture) error {
 	if index == 0 {
 		return fmt.Errorf("%s: %w: members unknown", what, ErrNotLeader)
 	}

@@ -20,23 +20,23 @@ type metrics struct {
 	commands *prometheus.CounterVec
 	// counters maps a commandKey to its counter in commands. This cache avoids building and hashing the labels for every
 	// command.
-	counters      sync.Map
-	commandTook   prometheus.Histogram
-	entryCommands prometheus.Histogram
-	commitTook    prometheus.Histogram
-	applyTook     prometheus.Histogram
-	barrierTook   prometheus.Histogram
-	snapshotTook  *prometheus.HistogramVec
-	candidacies   prometheus.Counter
-	leaderChanges prometheus.Counter
-	gaveWay       prometheus.Counter
-	lateLeaders   prometheus.Counter
-	processorWait prometheus.Counter
-	commits       commitTimes
+	counters         sync.Map
+	commandDuration  prometheus.Histogram
+	entryCommands    prometheus.Histogram
+	commitDuration   prometheus.Histogram
+	applyDuration    prometheus.Histogram
+	barrierDuration  prometheus.Histogram
+	snapshotDuration *prometheus.HistogramVec
+	candidacies      prometheus.Counter
+	leaderChanges    prometheus.Counter
+	gaveWay          prometheus.Counter
+	lateLeaders      prometheus.Counter
+	processorWait    prometheus.Counter
+	commits          commitTimes
 }
 
 func newMetrics() *metrics {
-	quick := prometheus.ExponentialBuckets(0.00025, 2, 16) // The last bucket ends at 8 s.
+	shortBuckets := prometheus.ExponentialBuckets(0.00025, 2, 16) // The last bucket ends at 8 s.
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "keysteward", Name: name, Help: help, Buckets: buckets})
 	}
@@ -48,13 +48,13 @@ func newMetrics() *metrics {
 			Namespace: "keysteward", Name: "commands_total",
 			Help: "Commands that this node proposed as leader, by kind and outcome: done, refused, not-written, unknown.",
 		}, []string{"kind", "outcome"}),
-		commandTook:   histogram("command_duration_seconds", "Time from proposing a command to its outcome.", quick),
-		entryCommands: histogram("log_entry_commands", "Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
-		commitTook:    histogram("commit_duration_seconds", "Time from writing a log entry to its commit, on the leader.", quick),
-		applyTook: histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.",
+		commandDuration: histogram("command_duration_seconds", "Time from proposing a command to its outcome.", shortBuckets),
+		entryCommands:   histogram("log_entry_commands", "Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
+		commitDuration:  histogram("commit_duration_seconds", "Time from writing a log entry to its commit, on the leader.", shortBuckets),
+		applyDuration: histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.",
 			prometheus.ExponentialBuckets(0.00001, 4, 10)),
-		barrierTook: histogram("read_barrier_duration_seconds", "Time that a linearizable read waits for its barrier.", quick),
-		snapshotTook: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		barrierDuration: histogram("read_barrier_duration_seconds", "Time that a linearizable read waits for its barrier.", shortBuckets),
+		snapshotDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "keysteward", Name: "snapshot_duration_seconds",
 			Help: "Time to write a snapshot, by result: done, failed.", Buckets: prometheus.ExponentialBuckets(0.01, 3, 10),
 		}, []string{"result"}),
@@ -68,7 +68,7 @@ func newMetrics() *metrics {
 
 func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.commands, m.commandTook, m.entryCommands, m.commitTook, m.applyTook, m.barrierTook, m.snapshotTook, m.candidacies, m.leaderChanges,
+		m.commands, m.commandDuration, m.entryCommands, m.commitDuration, m.applyDuration, m.barrierDuration, m.snapshotDuration, m.candidacies, m.leaderChanges,
 		m.gaveWay, m.lateLeaders, m.processorWait,
 	}
 }
@@ -78,8 +78,8 @@ type commandKey struct {
 	outcome string
 }
 
-// command increments the counter for the command's kind and outcome.
-func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
+// countCommand increments the counter for the command's kind and outcome.
+func (m *metrics) countCommand(cmd *fsmpb.Command, outcome string) {
 	key := commandKey{reflect.TypeOf(cmd.GetBody()), outcome}
 	counter, ok := m.counters.Load(key)
 	if !ok {
@@ -88,17 +88,17 @@ func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
 	counter.(prometheus.Counter).Inc()
 }
 
-// entry records the metrics of one log entry: its number of commands, and how long it took to commit and apply.
-func (m *metrics) entry(commands int, timing entryTiming) {
+// observeEntry records the metrics of one log entry: its number of commands, and how long it took to commit and apply.
+func (m *metrics) observeEntry(commands int, timing entryTiming) {
 	m.entryCommands.Observe(float64(commands))
 	if !timing.began.IsZero() {
-		m.commitTook.Observe(timing.began.Sub(timing.enqueued).Seconds())
+		m.commitDuration.Observe(timing.began.Sub(timing.enqueued).Seconds())
 		m.commits.observe(timing.began, timing.began.Sub(timing.enqueued))
-		m.applyTook.Observe(timing.ended.Sub(timing.began).Seconds())
+		m.applyDuration.Observe(timing.ended.Sub(timing.began).Seconds())
 	}
 }
 
-func (m *metrics) snapshot(err error, took time.Duration) {
+func (m *metrics) observeSnapshot(err error, took time.Duration) {
 	if m == nil {
 		return
 	}
@@ -106,7 +106,7 @@ func (m *metrics) snapshot(err error, took time.Duration) {
 	if err != nil {
 		result = "failed"
 	}
-	m.snapshotTook.WithLabelValues(result).Observe(took.Seconds())
+	m.snapshotDuration.WithLabelValues(result).Observe(took.Seconds())
 }
 
 // watchElections counts elections and updates the leaderSignal until the node closes. It can miss events, because Raft drops
@@ -128,7 +128,7 @@ func (n *Node) watchElections() {
 			select {
 			case <-n.ctx.Done():
 				return
-			case <-n.replica.begun:
+			case <-n.replica.sessionBegun:
 				n.noteLeader()
 			case o := <-seen:
 				n.noteLeader()

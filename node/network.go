@@ -11,7 +11,7 @@ import (
 )
 
 // ErrWrongNetwork means that this node's flags name another Ethereum network than the one to which the cluster's data belongs. The
-// node still votes. It leads if no other can, so that an admin can correct the record, but signs, pays and hands out nothing.
+// node still votes. It leads if no other can, so that an admin can correct the record, but signs, pays and assigns nothing.
 var ErrWrongNetwork = errors.New("this node's flags name another network than its data")
 
 // NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
@@ -54,8 +54,8 @@ func (n *Node) networkCheck() Check {
 const networkInterval = 500 * time.Millisecond
 
 // OnOwnNetwork wraps a controller that talks to a chain, so that it runs only while [Node.WrongNetwork] returns nil.
-func OnOwnNetwork(d Controller) Controller {
-	return ControllerFunc(d.Name(), func(ctx context.Context, s *Session) error {
+func OnOwnNetwork(controller Controller) Controller {
+	return ControllerFunc(controller.Name(), func(ctx context.Context, s *Session) error {
 		for s.node.WrongNetwork() != nil {
 			if err := sleep.For(ctx, networkInterval); err != nil {
 				return err
@@ -70,6 +70,6 @@ func OnOwnNetwork(d Controller) Controller {
 				}
 			}
 		})
-		return errors.Join(d.Run(ctx, s), context.Cause(ctx))
+		return errors.Join(controller.Run(ctx, s), context.Cause(ctx))
 	})
 }

@@ -27,17 +27,17 @@ type Node struct {
 	log     *slog.Logger
 	folder  *datadir.Folder
 	link    *link.Link
-	replica *replica
+	replica *raftFSM
 	raft    *consensus.Raft
 	disk    *Disk
 	metrics *metrics
 
 	wallClock *wallclock.Clock
 
-	session atomic.Pointer[Session]
-	leader  leaderSignal
-	caught  atomic.Bool
-	leaving atomic.Bool
+	session  atomic.Pointer[Session]
+	leader   leaderSignal
+	caughtUp atomic.Bool
+	leaving  atomic.Bool
 	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
 	// lastTransfer is the time of the latest attempt.
 	transfers    int
@@ -47,17 +47,17 @@ type Node struct {
 	leaderships atomic.Uint64
 
 	controllers []Controller
-	// working maps the name of each running controller to a channel that is closed when it stops.
-	working sync.Map
+	// controllerDone maps the name of each running controller to a channel that is closed when it stops.
+	controllerDone sync.Map
 	// ctx is canceled when the node closes or fails.
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	// life guards begun. It also ensures that no goroutine starts once the node is closing.
-	life   sync.Mutex
-	begun  bool
-	close  func() error
-	failed chan error
+	// lifecycleMu guards begun. It also ensures that no goroutine starts once the node is closing.
+	lifecycleMu sync.Mutex
+	started     bool
+	close       func() error
+	failed      chan error
 }
 
 // Open opens the node's data folder and connects to the members that are listed in its log. The node then votes and
@@ -68,8 +68,8 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	failpoint.SetNode(cfg.Name)
 	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
 	n.leader.renew()
-	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
-	n.replica.begun = make(chan struct{}, 1)
+	n.replica = &raftFSM{stateMachine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
+	n.replica.sessionBegun = make(chan struct{}, 1)
 	n.replica.observe = cfg.Applied
 	n.replica.cost = newReplayCost()
 	n.replica.advancedAt.Store(new(time.Now()))
@@ -109,14 +109,14 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 // Start allows the node to lead. The controllers run in each of the node's leadership sessions. Only the first call has an
 // effect.
 func (n *Node) Start(controllers ...Controller) {
-	n.life.Lock()
-	defer n.life.Unlock()
-	if n.begun || n.ctx.Err() != nil {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	if n.started || n.ctx.Err() != nil {
 		return
 	}
-	n.begun = true
+	n.started = true
 	n.controllers = controllers
-	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
+	n.running.Go(func() { watchLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
 	n.running.Go(func() { n.raft.Run(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
@@ -145,7 +145,7 @@ func (n *Node) ID() string { return n.folder.NodeID() }
 func (n *Node) Name() string { return n.cfg.Name }
 
 // View returns the applied state.
-func (n *Node) View() *fsm.View { return n.replica.machine.View() }
+func (n *Node) View() *fsm.View { return n.replica.stateMachine.View() }
 
 // Failed delivers the error that stopped the node. The process must end then.
 func (n *Node) Failed() <-chan error { return n.failed }
@@ -168,11 +168,11 @@ func (n *Node) Bootstrap(servers []raft.Server) error {
 	if err := n.folder.RecordCluster(""); err != nil {
 		return err
 	}
-	founded := make(chan error, 1)
+	bootstrapped := make(chan error, 1)
 	// This goroutine leaks if a disk failure ends Raft's main loop, because Raft then never answers.
-	go func() { founded <- n.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error() }()
+	go func() { bootstrapped <- n.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error() }()
 	select {
-	case err := <-founded:
+	case err := <-bootstrapped:
 		if err != nil {
 			return fmt.Errorf("bootstrap the cluster: %w", err)
 		}
@@ -188,9 +188,9 @@ func (n *Node) Close() error { return n.close() }
 
 func (n *Node) shutDown() error {
 	n.leaving.Store(true)
-	n.life.Lock()
+	n.lifecycleMu.Lock()
 	n.stop()
-	n.life.Unlock()
+	n.lifecycleMu.Unlock()
 	// Wait for the session to end before stopping Raft, because Raft may never answer the requests that are pending when it stops.
 	err := n.awaitRunning()
 	return errors.Join(err, n.raft.Close(), n.folder.Close())

@@ -109,7 +109,7 @@ func TestEntryThatCanNotBeApplied(t *testing.T) {
 				c := newCluster(t, 3)
 				c.done("before")
 				leader := c.leader()
-				_, err := applied(leader.raft.Apply(tc.entry, patience), 1)
+				_, err := awaitResults(leader.raft.Apply(tc.entry, patience), 1)
 				require.ErrorIs(t, err, ErrUnknownOutcome)
 				for _, m := range c.members {
 					select {
@@ -132,7 +132,7 @@ func TestEntryThatCanNotBeApplied(t *testing.T) {
 func TestBrokenSnapshot(t *testing.T) {
 	t.Parallel()
 	failures := 0
-	r := &replica{machine: fsm.New(), cost: newReplayCost(), fail: func(error) { failures++ }}
+	r := &raftFSM{stateMachine: fsm.New(), cost: newReplayCost(), fail: func(error) { failures++ }}
 	broken := func() io.ReadCloser { return io.NopCloser(strings.NewReader("no snapshot")) }
 	require.ErrorIs(t, r.Restore(broken()), fsm.ErrDamaged)
 	require.Zero(t, failures, "before the node runs Raft tries older ones")
@@ -156,10 +156,10 @@ func TestPersist(t *testing.T) {
 	t.Parallel()
 	full := errors.New("disk full")
 	view := fsm.New().View()
-	require.NoError(t, snapshot{view: view}.Persist(&brokenSink{}))
-	require.ErrorIs(t, snapshot{view: view}.Persist(&brokenSink{closeErr: full}), full)
+	require.NoError(t, fsmSnapshot{view: view}.Persist(&brokenSink{}))
+	require.ErrorIs(t, fsmSnapshot{view: view}.Persist(&brokenSink{closeErr: full}), full)
 	b := &brokenSink{writeErr: full}
-	require.ErrorIs(t, snapshot{view: view}.Persist(b), full)
+	require.ErrorIs(t, fsmSnapshot{view: view}.Persist(b), full)
 	require.True(t, b.cancelled)
 }
 
@@ -205,7 +205,7 @@ func TestNodeThatDiffersStops(t *testing.T) {
 		other := c.others(lead)[1]
 		// An entry that no other node has, as after a defect of the disk or the program.
 		meta := victim.View().Meta()
-		_, err := victim.replica.machine.Apply(meta.GetAppliedIndex(), meta.GetSession(), tickOf(t, meta.GetSession()))
+		_, err := victim.replica.stateMachine.Apply(meta.GetAppliedIndex(), meta.GetSession(), tickOf(t, meta.GetSession()))
 		require.NoError(t, err)
 
 		checkpoint(nil)

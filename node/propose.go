@@ -81,7 +81,7 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 	cmd.Session = s.term
 	cmd.WallMs = s.node.wallClock.Timestamp().UnixMilli()
 	if refusal, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
-		return outcome{err: refused(refusal)}
+		return outcome{err: refusalError(refusal)}
 	}
 	if err := s.node.WrongNetwork(); err != nil && !fsm.SuitsAnyNetwork(cmd) {
 		return outcome{err: err}
@@ -100,7 +100,7 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 	// Check the context before queuing. A controller of an ended session may still be running, and its canceled context keeps
 	// its commands out of a later session.
-	if ctx.Err() == nil && s.offer(ctx, p) {
+	if ctx.Err() == nil && s.addToQueue(ctx, p) {
 		select {
 		case o := <-p.done:
 			return o
@@ -125,8 +125,8 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 	}
 }
 
-// offer adds a proposal to the queue. It returns false if the session or the context ends while the queue is full.
-func (s *Session) offer(ctx context.Context, p *proposal) bool {
+// addToQueue adds a proposal to the queue. It returns false if the session or the context ends while the queue is full.
+func (s *Session) addToQueue(ctx context.Context, p *proposal) bool {
 	select {
 	case s.queue <- p:
 		return true
@@ -145,16 +145,16 @@ func (s *Session) coalesce(ctx context.Context) {
 			return
 		case first := <-s.queue:
 			if ctx.Err() == nil && first.claim() {
-				batch := s.gather(first)
+				batch := s.collectBatch(first)
 				enqueued := time.Now()
-				s.node.metrics.entry(len(batch), deliver(batch, s.enqueue(batch), enqueued))
+				s.node.metrics.observeEntry(len(batch), deliver(batch, s.enqueue(batch), enqueued))
 			}
 		}
 	}
 }
 
-// gather claims and returns the proposals that are waiting now, as many as fit into one log entry.
-func (s *Session) gather(first *proposal) []*proposal {
+// collectBatch claims and returns the proposals that are waiting now, as many as fit into one log entry.
+func (s *Session) collectBatch(first *proposal) []*proposal {
 	batch := []*proposal{first}
 	size := len(first.cmd)
 	for len(batch) < maxBatch && size < maxBatchBytes {
@@ -196,19 +196,19 @@ const batchCommands protowire.Number = 1
 
 // deliver waits until the log entry is applied or has failed, and sends each proposal its outcome.
 func deliver(batch []*proposal, future raft.ApplyFuture, enqueued time.Time) entryTiming {
-	results, err := applied(future, len(batch))
+	results, err := awaitResults(future, len(batch))
 	timing := timingOf(future, enqueued)
 	for i, p := range batch {
 		if err != nil {
 			p.done <- outcome{err: err, timing: timing}
 			continue
 		}
-		p.done <- outcome{value: results[i].Value, err: refused(results[i].Refusal), timing: timing}
+		p.done <- outcome{value: results[i].Value, err: refusalError(results[i].Refusal), timing: timing}
 	}
 	return timing
 }
 
-func refused(r *fsm.Refusal) error {
+func refusalError(r *fsm.Refusal) error {
 	switch {
 	case r == nil:
 		return nil
@@ -228,9 +228,9 @@ func (r readableRefusal) Error() string {
 
 func (r readableRefusal) Unwrap() error { return r.Refusal }
 
-// applied waits for the results of a log entry. Only an error that wraps ErrNotLeader guarantees that the entry was not
+// awaitResults waits for the results of a log entry. Only an error that wraps ErrNotLeader guarantees that the entry was not
 // written.
-func applied(future raft.ApplyFuture, want int) ([]fsm.Result, error) {
+func awaitResults(future raft.ApplyFuture, want int) ([]fsm.Result, error) {
 	err := future.Error()
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),

@@ -69,7 +69,7 @@ func unprocessedSession(t *testing.T) (s *Session, end context.CancelFunc) {
 	ctx, end := context.WithCancel(t.Context())
 	n := &Node{
 		wallClock: wallclock.New(nil, nil, nil),
-		replica:   &replica{machine: fsm.New()}, cfg: Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
+		replica:   &raftFSM{stateMachine: fsm.New()}, cfg: Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
 		log: slog.New(slog.DiscardHandler), metrics: newMetrics(), failed: make(chan error, 1),
 	}
 	n.stop = func() {}
@@ -174,11 +174,11 @@ func TestCommandOfAnOldSessionIsRefused(t *testing.T) {
 		cmd.Session = old
 		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
 		require.NoError(t, err)
-		results, err := applied(leader.raft.Apply(entry, patience), 1)
+		results, err := awaitResults(leader.raft.Apply(entry, patience), 1)
 		require.NoError(t, err)
 		require.Equal(t, fsm.StaleSession, results[0].Refusal.Code)
-		require.ErrorIs(t, refused(results[0].Refusal), ErrNotLeader)
-		require.ErrorIs(t, refused(results[0].Refusal), fsm.Refused(fsm.StaleSession))
+		require.ErrorIs(t, refusalError(results[0].Refusal), ErrNotLeader)
+		require.ErrorIs(t, refusalError(results[0].Refusal), fsm.Refused(fsm.StaleSession))
 		require.Nil(t, leader.View().Member("late"))
 	})
 }
@@ -212,7 +212,7 @@ func TestOutcomes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			results, err := applied(tc.future, 2)
+			results, err := awaitResults(tc.future, 2)
 			if tc.want == nil {
 				require.NoError(t, err)
 				require.Len(t, results, 2)

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// This file connects hashicorp/raft to the state machine, which knows nothing of Raft. [replica]
+// This file connects hashicorp/raft to the state machine, which knows nothing of Raft. [raftFSM]
 // passes committed entries and snapshots to it, and tracks how far the log is applied. These
 // invariants hold:
 //
@@ -22,17 +22,17 @@ import (
 //   - A snapshot is written from an immutable view, so entries are applied while it is written.
 //   - Once the replica is broken, it refuses every further command, snapshot and restore.
 
-// replica applies the committed log to the state machine. An entry that cannot be applied stops the
+// raftFSM applies the committed log to the state machine. An entry that cannot be applied stops the
 // node. No later entry is applied and no snapshot is taken, because this node's state would differ
 // from the other members' state permanently.
-type replica struct {
-	// begun is signaled after a log entry that begins a leadership session was applied.
-	begun   chan struct{}
-	machine *fsm.StateMachine
-	fail    func(error)
-	metrics *metrics
-	cost    *replayCost
-	dataDir string
+type raftFSM struct {
+	// sessionBegun is signaled after a log entry that begins a leadership session was applied.
+	sessionBegun chan struct{}
+	stateMachine *fsm.StateMachine
+	fail         func(error)
+	metrics      *metrics
+	cost         *replayCost
+	dataDir      string
 	// observe is [Config.Applied].
 	observe func(entry []byte, results []fsm.Result, before, after *fsm.View)
 	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not
@@ -50,34 +50,34 @@ type replica struct {
 	advancedAt atomic.Pointer[time.Time]
 }
 
-var _ raft.BatchingFSM = (*replica)(nil)
+var _ raft.BatchingFSM = (*raftFSM)(nil)
 
 var errBroken = errors.New("an earlier log entry could not be applied")
 
-func (r *replica) breakDown(err error) {
+func (r *raftFSM) markBroken(err error) {
 	r.broken.Store(true)
 	r.fail(err)
 }
 
 // Apply implements raft.FSM; it returns an appliedEntry or an error.
-func (r *replica) Apply(l *raft.Log) any {
+func (r *raftFSM) Apply(l *raft.Log) any {
 	if r.broken.Load() {
 		return errBroken
 	}
 	began := time.Now()
-	before := r.machine.View()
+	before := r.stateMachine.View()
 	entry := failpoint.Entry(l.Data)
-	results, err := r.machine.Apply(l.Index, l.Term, entry)
+	results, err := r.stateMachine.Apply(l.Index, l.Term, entry)
 	if errors.Is(err, fsm.ErrDiverged) {
 		err = fmt.Errorf("%w; keep its data folder for analysis and start the node with an "+
 			"empty one: docs/runbook.md#a-node-differs", err)
 	}
 	if err != nil {
-		r.breakDown(err)
+		r.markBroken(err)
 		return err
 	}
 	if r.observe != nil {
-		r.observe(entry, results, before, r.machine.View())
+		r.observe(entry, results, before, r.stateMachine.View())
 	}
 	ended := time.Now()
 	r.cost.noteEntry(ended.Sub(began))
@@ -85,9 +85,9 @@ func (r *replica) Apply(l *raft.Log) any {
 }
 
 // ApplyBatch implements raft.BatchingFSM.
-func (r *replica) ApplyBatch(logs []*raft.Log) []any {
+func (r *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, len(logs))
-	session := r.machine.View().Meta().GetSession()
+	session := r.stateMachine.View().Meta().GetSession()
 	for i, l := range logs {
 		switch l.Type {
 		case raft.LogCommand:
@@ -98,16 +98,16 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 		}
 		r.advance(l.Index)
 	}
-	if session != r.machine.View().Meta().GetSession() {
+	if session != r.stateMachine.View().Meta().GetSession() {
 		select {
-		case r.begun <- struct{}{}:
+		case r.sessionBegun <- struct{}{}:
 		default:
 		}
 	}
 	return answers
 }
 
-func (r *replica) advance(index uint64) {
+func (r *raftFSM) advance(index uint64) {
 	r.advancedAt.Store(new(time.Now()))
 	for old := r.applied.Load(); old < index && !r.applied.CompareAndSwap(old, index); {
 		old = r.applied.Load()
@@ -119,14 +119,14 @@ func (r *replica) advance(index uint64) {
 }
 
 // Snapshot implements raft.FSM.
-func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
+func (r *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if r.broken.Load() {
 		return nil, errBroken
 	}
 	covered := r.cost.soFar()
 	written := func(took time.Duration) { r.cost.noteSnapshot(covered, took) }
-	return snapshot{
-		view:    r.machine.View(),
+	return fsmSnapshot{
+		view:    r.stateMachine.View(),
 		metrics: r.metrics,
 		dataDir: r.dataDir,
 		written: written,
@@ -134,16 +134,16 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // Restore implements raft.FSM.
-func (r *replica) Restore(in io.ReadCloser) error {
+func (r *raftFSM) Restore(in io.ReadCloser) error {
 	if r.broken.Load() {
 		return errBroken
 	}
 	r.members.Store(0)
 	began := time.Now()
-	if err := r.machine.Restore(in); err != nil {
+	if err := r.stateMachine.Restore(in); err != nil {
 		err = fmt.Errorf("this node: %w", err)
 		if r.live.Load() {
-			r.breakDown(err)
+			r.markBroken(err)
 		}
 		return err
 	}
@@ -151,7 +151,8 @@ func (r *replica) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-type snapshot struct {
+// fsmSnapshot is a view of the state that Raft writes to a snapshot file.
+type fsmSnapshot struct {
 	view    *fsm.View
 	metrics *metrics
 	dataDir string
@@ -160,14 +161,14 @@ type snapshot struct {
 }
 
 // Persist implements raft.FSMSnapshot.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
+func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	began := time.Now()
 	err := s.persist(sink)
-	s.metrics.snapshot(err, time.Since(began))
+	s.metrics.observeSnapshot(err, time.Since(began))
 	return err
 }
 
-func (s snapshot) persist(sink raft.SnapshotSink) error {
+func (s fsmSnapshot) persist(sink raft.SnapshotSink) error {
 	out := newPacedWriter(sink, syncSnapshot(s.dataDir, sink.ID))
 	if _, err := s.view.WriteTo(out); err != nil {
 		_ = sink.Cancel()
@@ -183,4 +184,4 @@ func (s snapshot) persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot.
-func (s snapshot) Release() {}
+func (s fsmSnapshot) Release() {}

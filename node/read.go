@@ -16,21 +16,21 @@ import (
 // so that a View taken afterwards is linearizable. It usually writes nothing. The error wraps
 // [ErrNotLeader] if this node does not lead.
 func (n *Node) ReadBarrier(ctx context.Context) error {
-	return n.timedRound(ctx, func(s *Session) chan chan error { return s.readers })
+	return n.awaitTracedRound(ctx, func(s *Session) chan chan error { return s.readers })
 }
 
 // Barrier waits until this leader has applied every entry in its log. Unlike [Node.ReadBarrier], it also waits for entries
 // that are not committed yet. Use it before reading the state in order to decide which command to propose. Concurrent callers
 // share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
-	return n.timedRound(ctx, func(s *Session) chan chan error { return s.barriers })
+	return n.awaitTracedRound(ctx, func(s *Session) chan chan error { return s.barriers })
 }
 
-func (n *Node) timedRound(ctx context.Context, queue func(*Session) chan chan error) error {
+func (n *Node) awaitTracedRound(ctx context.Context, queue func(*Session) chan chan error) error {
 	began := time.Now()
 	ctx, span := tracing.Continue(ctx, n.cfg.Tracer, "barrier")
 	err := n.awaitRound(ctx, queue)
-	n.metrics.barrierTook.Observe(time.Since(began).Seconds())
+	n.metrics.barrierDuration.Observe(time.Since(began).Seconds())
 	tracing.End(span, err, "no barrier")
 	return err
 }

@@ -84,9 +84,9 @@ func (n *Node) caughtUpCheck(s Status, goal uint64) Check {
 	}
 	reachedGoal := goal > 0 && s.AppliedIndex >= goal
 	if s.IsLeader || reachedGoal {
-		n.caught.Store(true)
+		n.caughtUp.Store(true)
 	}
-	ok := n.caught.Load()
+	ok := n.caughtUp.Load()
 	detail := fmt.Sprintf("applied %d of %d log entries", s.AppliedIndex, goal)
 	switch {
 	case ok:
@@ -150,11 +150,11 @@ func (n *Node) LogReadiness(ctx context.Context) {
 	for {
 		for _, c := range n.Checks() {
 			switch history.observe(c) {
-			case lineFails:
+			case eventFails:
 				n.log.Warn("not ready", "check", c.Name, "reason", c.Detail)
-			case lineRecovered:
+			case eventRecovered:
 				n.log.Info("ready again", "check", c.Name, "detail", c.Detail)
-			case lineNone:
+			case eventNone:
 			}
 		}
 		select {
@@ -165,13 +165,13 @@ func (n *Node) LogReadiness(ctx context.Context) {
 	}
 }
 
-// line says which log line, if any, the result of a check causes.
-type line int
+// readinessEvent says which log line, if any, the result of a check causes.
+type readinessEvent int
 
 const (
-	lineNone line = iota
-	lineFails
-	lineRecovered
+	eventNone readinessEvent = iota
+	eventFails
+	eventRecovered
 )
 
 // readinessLog remembers the results of earlier checks and what was logged about them.
@@ -182,21 +182,21 @@ type readinessLog struct {
 	logged map[string]string
 }
 
-func (r readinessLog) observe(c Check) line {
+func (r readinessLog) observe(c Check) readinessEvent {
 	_, wasLogged := r.logged[c.Name]
 	if c.OK {
 		delete(r.failing, c.Name)
 		delete(r.logged, c.Name)
 		if wasLogged {
-			return lineRecovered
+			return eventRecovered
 		}
-		return lineNone
+		return eventNone
 	}
 	r.failing[c.Name]++
 	// A failing check is logged once, even if its message changes.
 	if wasLogged || r.failing[c.Name] < 2 {
-		return lineNone
+		return eventNone
 	}
 	r.logged[c.Name] = c.Detail
-	return lineFails
+	return eventFails
 }

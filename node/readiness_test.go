@@ -67,10 +67,10 @@ func TestChecksOfACluster(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		announce(t, c)
-		well := map[string]bool{"serving": true, "member": true, "leader": true, "caught-up": true, "unsealed": true}
+		healthy := map[string]bool{"serving": true, "member": true, "leader": true, "caught-up": true, "unsealed": true}
 		for _, m := range c.members {
 			eventually(t, m.Name()+" gets ready", func() bool {
-				for name := range well {
+				for name := range healthy {
 					if !states(m)[name] {
 						return false
 					}
@@ -152,7 +152,7 @@ func TestCaughtUp(t *testing.T) {
 		c := newCluster(t, 3)
 		c.done("x")
 		m := c.others(c.leader())[0]
-		m.caught.Store(false)
+		m.caughtUp.Store(false)
 		require.False(t, m.caughtUpCheck(Status{AppliedIndex: 5, CommitIndex: 5}, 0).OK)
 		check := m.caughtUpCheck(Status{AppliedIndex: 5, CommitIndex: 5}, 1<<40)
 		require.False(t, check.OK)
@@ -202,7 +202,7 @@ func TestASealedNodeAlone(t *testing.T) {
 	})
 }
 
-func TestWhoLeadsInWords(t *testing.T) {
+func TestLeaderDetailNamesTheLeader(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
@@ -298,21 +298,21 @@ func TestNodeThatSeesNoCommitIsNotReady(t *testing.T) {
 	})
 }
 
-func TestReadinessLogTellsWhatLasts(t *testing.T) {
+func TestReadinessLogReportsLastingFailures(t *testing.T) {
 	t.Parallel()
 	r := readinessLog{failing: make(map[string]int), logged: make(map[string]string)}
 	for i, step := range []struct {
 		check Check
-		want  line
+		want  readinessEvent
 	}{
-		{Check{Name: "leader", OK: false}, lineNone}, // a change of leader
-		{Check{Name: "leader", OK: true}, lineNone},
-		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineNone},
-		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineFails},
-		{Check{Name: "leader", OK: true}, lineNone},
-		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, lineNone}, // already logged
-		{Check{Name: "unsealed", OK: true}, lineRecovered},
-		{Check{Name: "unsealed", OK: true}, lineNone},
+		{Check{Name: "leader", OK: false}, eventNone}, // a change of leader
+		{Check{Name: "leader", OK: true}, eventNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, eventNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, eventFails},
+		{Check{Name: "leader", OK: true}, eventNone},
+		{Check{Name: "unsealed", OK: false, Detail: "wrong key"}, eventNone}, // already logged
+		{Check{Name: "unsealed", OK: true}, eventRecovered},
+		{Check{Name: "unsealed", OK: true}, eventNone},
 	} {
 		require.Equal(t, step.want, r.observe(step.check), "step %d", i)
 	}

@@ -58,14 +58,14 @@ func Recover(r Recovery) (done Recovered, err error) {
 		return done, err
 	}
 	defer func() { err = errors.Join(err, s.folder.Close()) }()
-	done.Before = s.found
-	i := slices.IndexFunc(s.found.Members, func(m Member) bool { return m.ID == s.found.NodeID })
+	done.Before = s.inspection
+	i := slices.IndexFunc(s.inspection.Members, func(m Member) bool { return m.ID == s.inspection.NodeID })
 	if i < 0 {
-		return done, fmt.Errorf("%s: %w", s.found.NodeID, errNotMember)
+		return done, fmt.Errorf("%s: %w", s.inspection.NodeID, errNotMember)
 	}
 	done.Address = r.Address
 	if done.Address == "" {
-		done.Address = s.found.Members[i].Address
+		done.Address = s.inspection.Members[i].Address
 	}
 	if _, _, err := net.SplitHostPort(done.Address); err != nil {
 		return done, fmt.Errorf("address %q: %w", done.Address, err)
@@ -77,7 +77,7 @@ func Recover(r Recovery) (done Recovered, err error) {
 	if err := s.folder.MakeWritable(offlineStores(r.Logger)); err != nil {
 		return done, err
 	}
-	done.Term = max(s.found.CurrentTerm, s.found.LastTerm) + 1
+	done.Term = max(s.inspection.CurrentTerm, s.inspection.LastTerm) + 1
 	done.Index, err = s.quarantineAll(done.Term, r)
 	if err != nil {
 		return done, err
@@ -90,31 +90,31 @@ func Recover(r Recovery) (done Recovered, err error) {
 
 // replaceData writes a snapshot with this node as the only member, and then empties the log. If the process crashes between
 // these steps, the node can still start, because the snapshot is newer than the log.
-func (s *stopped) replaceData(done Recovered) error {
+func (s *stoppedNode) replaceData(done Recovered) error {
 	if err := s.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), done.Term); err != nil {
 		return fmt.Errorf("current term: %w", err)
 	}
-	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(s.found.NodeID), Address: raft.ServerAddress(done.Address)}}}
+	onlyThisNode := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(s.inspection.NodeID), Address: raft.ServerAddress(done.Address)}}}
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(done.Address))
 	defer func() { _ = trans.Close() }()
-	sink, err := s.folder.Snapshots.Create(raft.SnapshotVersionMax, done.Index, done.Term, alone, done.Index, trans)
+	sink, err := s.folder.Snapshots.Create(raft.SnapshotVersionMax, done.Index, done.Term, onlyThisNode, done.Index, trans)
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	if err := (snapshot{view: s.machine.View()}).Persist(sink); err != nil {
+	if err := (fsmSnapshot{view: s.stateMachine.View()}).Persist(sink); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	if s.found.FirstIndex == 0 {
+	if s.inspection.FirstIndex == 0 {
 		return nil
 	}
 	last, err := s.folder.Log.LastIndex()
 	if err == nil {
-		err = s.folder.Log.DeleteRange(s.found.FirstIndex, last)
+		err = s.folder.Log.DeleteRange(s.inspection.FirstIndex, last)
 	}
 	if err != nil {
 		return fmt.Errorf("empty the log: %w", err)
 	}
-	return s.folder.RecordCluster(s.found.ClusterID)
+	return s.folder.RecordCluster(s.inspection.ClusterID)
 }
 
 // quarantineAll makes the state of a surviving node safe to use after the other nodes were lost. Like a backup, that state may
@@ -123,17 +123,17 @@ func (s *stopped) replaceData(done Recovered) error {
 //
 // quarantineAll begins a leadership session with the given term, and restores the state as if it were a backup made with its last
 // entry. It returns the log index of the resulting state.
-func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
+func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
-	view := s.machine.View()
+	view := s.stateMachine.View()
 	if _, err := view.WriteTo(&state); err != nil {
 		return 0, fmt.Errorf("write the state: %w", err)
 	}
 	sum := sha256.Sum256(state.Bytes())
 	was := view.Meta()
-	id := fmt.Sprintf("recovery-%d-%s", term, s.found.NodeID)
-	a := &applier{machine: s.machine, index: s.found.LastIndex, term: term, session: term, recovery: r}
-	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.found.NodeID}))
+	id := fmt.Sprintf("recovery-%d-%s", term, s.inspection.NodeID)
+	a := &offlineApplier{stateMachine: s.stateMachine, index: s.inspection.LastIndex, term: term, session: term, recovery: r}
+	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.inspection.NodeID}))
 	// Raise the level only as far as a restore needs. The rest is for the server, which knows --max-feature-level.
 	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}))
 	sequence := uint32(0)
@@ -143,27 +143,27 @@ func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err erro
 	}
 	a.apply(fsmpb.NewCommand(&fsmpb.FinishRestore{
 		RestoreId: id, Sha256: sum[:], Index: was.GetAppliedIndex(), ClusterId: was.GetClusterId(), Force: true,
-		MadeWallMs: max(0, s.found.LastAt.UnixMilli()),
+		MadeWallMs: max(0, s.inspection.LastAt.UnixMilli()),
 	}))
 	if a.err != nil {
 		return 0, fmt.Errorf("quarantine all keys: %w", a.err)
 	}
-	if err := s.machine.View().Check(); err != nil {
+	if err := s.stateMachine.View().Check(); err != nil {
 		return 0, fmt.Errorf("check the recovered state: %w", err)
 	}
 	return a.index, nil
 }
 
-// applier applies commands as if they were log entries.
-type applier struct {
-	machine              *fsm.StateMachine
+// offlineApplier applies commands as if they were log entries.
+type offlineApplier struct {
+	stateMachine         *fsm.StateMachine
 	index, term, session uint64
 	recovery             Recovery
 	err                  error
 }
 
 // apply applies one command. It does nothing if an earlier command has failed.
-func (a *applier) apply(cmd *fsmpb.Command) {
+func (a *offlineApplier) apply(cmd *fsmpb.Command) {
 	if a.err != nil {
 		return
 	}
@@ -179,7 +179,7 @@ func (a *applier) apply(cmd *fsmpb.Command) {
 		return
 	}
 	a.index++
-	results, err := a.machine.Apply(a.index, a.term, entry)
+	results, err := a.stateMachine.Apply(a.index, a.term, entry)
 	if err == nil {
 		err = results[0].Err()
 	}

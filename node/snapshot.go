@@ -119,12 +119,12 @@ func (c *replayCost) signalIfDue() {
 const (
 	// pieceBytes is how many bytes of a snapshot are written between two syncs.
 	pieceBytes = 1 << 20
-	// maxPause is the longest time that a pacedWriter sleeps after a sync.
-	maxPause = 20 * time.Millisecond
+	// maxSyncThrottle is the longest time that a pacedWriter sleeps after a sync.
+	maxSyncThrottle = 20 * time.Millisecond
 )
 
 // pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot would delay writes to the
-// log, and clients wait for those writes. After each piece it sleeps for as long as the piece took, up to maxPause, so that
+// log, and clients wait for those writes. After each piece it sleeps for as long as the piece took, up to maxSyncThrottle, so that
 // a snapshot uses about half a core.
 type pacedWriter struct {
 	out   io.Writer
@@ -148,7 +148,7 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	}
 	p.worked += time.Since(p.begin)
 	p.sync()
-	time.Sleep(min(time.Since(p.begin), maxPause))
+	time.Sleep(min(time.Since(p.begin), maxSyncThrottle))
 	p.bytes = 0
 	p.begin = time.Now()
 	return n, nil

@@ -30,7 +30,7 @@ const maxTransferPause = 8
 // leadership to another voter. The attempts back off, because nodes that are all sealed would otherwise pass leadership around
 // in a tight loop.
 func (n *Node) awaitEligible(ctx context.Context) error {
-	err := n.commit(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
+	err := n.retryUntilCommitted(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ const (
 	// fitButSlow is for a member with a slow disk, or one that has much to apply before it can work.
 	fitButSlow
 	fitnessUnknown
-	// unfitToLead is for a member that would pass leadership on, or that takes no new connections.
+	// unfitToLead is for a member that would transfer leadership again, or that takes no new connections.
 	unfitToLead
 	unableToLead
 	// absent comes last, because a transfer to a member that answers no heartbeats blocks all commands until it times out.
@@ -173,8 +173,8 @@ func (n *Node) StepDown(ctx context.Context) error {
 // spawn runs f in a goroutine that Close waits for; it returns false if the node is
 // closing.
 func (n *Node) spawn(f func()) bool {
-	n.life.Lock()
-	defer n.life.Unlock()
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
 	if n.ctx.Err() != nil {
 		return false
 	}

@@ -239,7 +239,7 @@ func TestLeaderWhoseTransferNeverEndsGivesUp(t *testing.T) {
 		leader := newCluster(t, 1, func(m *member) { m.cfg.CommitTimeout = time.Second }).leader()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		err := leader.commit(ctx, "session", func() error { return raft.ErrLeadershipTransferInProgress })
+		err := leader.retryUntilCommitted(ctx, "session", func() error { return raft.ErrLeadershipTransferInProgress })
 		require.ErrorIs(t, err, raft.ErrLeadershipTransferInProgress)
 	})
 }

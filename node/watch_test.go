@@ -115,8 +115,8 @@ func TestOutcomesAreCounted(t *testing.T) {
 		want string
 	}{
 		"done":        {nil, outcomeDone},
-		"refused":     {refused(&fsm.Refusal{Code: fsm.NotFound}), outcomeRefused},
-		"stale":       {refused(&fsm.Refusal{Code: fsm.StaleSession}), outcomeNever},
+		"refused":     {refusalError(&fsm.Refusal{Code: fsm.NotFound}), outcomeRefused},
+		"stale":       {refusalError(&fsm.Refusal{Code: fsm.StaleSession}), outcomeNever},
 		"not leader":  {ErrNotLeader, outcomeNever},
 		"too large":   {ErrTooLarge, outcomeNever},
 		"gave up":     {fmt.Errorf("nothing was proposed: %w", context.Canceled), outcomeNever},

@@ -114,7 +114,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
-		more, err := s.shipWatched(view)
+		more, err := s.shipWithWatchdog(view)
 		s.logFailure(err)
 		switch {
 		case err != nil:
@@ -131,8 +131,8 @@ func (s *Shipper) Run(ctx context.Context) error {
 	return nil
 }
 
-// shipWatched writes one batch with ship. If that takes longer than s.hangsAfter, it logs a failure and keeps waiting.
-func (s *Shipper) shipWatched(view *fsm.View) (more bool, err error) {
+// shipWithWatchdog writes one batch with ship. If that takes longer than s.hangsAfter, it logs a failure and keeps waiting.
+func (s *Shipper) shipWithWatchdog(view *fsm.View) (more bool, err error) {
 	reported := make(chan struct{})
 	report := time.AfterFunc(s.hangsAfter, func() {
 		defer close(reported)

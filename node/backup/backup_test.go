@@ -209,13 +209,13 @@ func TestWhatIsNotOurs(t *testing.T) {
 		"text":            {[]byte("this is a text that is long enough"), &right, ErrNotABackup},
 		"short":           {[]byte("no"), &right, ErrNotABackup},
 		"empty":           {nil, &right, ErrNotABackup},
-		"newer":           {append([]byte("keysteward backup 2\n"), file[len(first):]...), &right, ErrNewer},
-		"newer still":     {append([]byte("keysteward backup 17\n"), file[len(first):]...), &right, ErrNewer},
-		"no number":       {append([]byte("keysteward backup x\n"), file[len(first):]...), &right, ErrNotABackup},
+		"newer":           {append([]byte("keysteward backup 2\n"), file[len(formatLine):]...), &right, ErrNewer},
+		"newer still":     {append([]byte("keysteward backup 17\n"), file[len(formatLine):]...), &right, ErrNewer},
+		"no number":       {append([]byte("keysteward backup x\n"), file[len(formatLine):]...), &right, ErrNotABackup},
 		"another cluster": {file, &foreign, ErrDamaged},
 		"another file":    {file, &otherFile, ErrDamaged},
 		"no key":          {file, &Key{}, errNoKey},
-		"huge manifest":   {append([]byte(first), 0x7f, 0xff, 0xff, 0xff), &right, ErrDamaged},
+		"huge manifest":   {append([]byte(formatLine), 0x7f, 0xff, 0xff, 0xff), &right, ErrDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -326,9 +326,9 @@ func FuzzReader(f *testing.F) {
 	file, stream := fileOf(f, 500)
 	f.Add(file)
 	f.Add(file[:len(file)-3])
-	f.Add([]byte(first))
+	f.Add([]byte(formatLine))
 	huge := append([]byte(nil), file...)
-	binary.BigEndian.PutUint32(huge[len(first):], maxManifest)
+	binary.BigEndian.PutUint32(huge[len(formatLine):], maxManifest)
 	f.Add(huge)
 	key := testKey(f, testManifest())
 	f.Fuzz(func(t *testing.T, data []byte) {

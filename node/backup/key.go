@@ -39,18 +39,18 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 // MarshalJSON redacts the key.
 func (Key) MarshalJSON() ([]byte, error) { return []byte(`"[redacted]"`), nil }
 
-// chain computes the authentication tags (MACs) for the parts of a backup file. Each tag also covers the previous tag, which
+// macChain computes the authentication tags (MACs) for the parts of a backup file. Each tag also covers the previous tag, which
 // fixes the order of the parts.
-type chain struct {
+type macChain struct {
 	mac  hash.Hash
 	last [sha256.Size]byte
 }
 
-func newChain(key Key) *chain { return &chain{mac: hmac.New(sha256.New, key.inner[:])} }
+func newChain(key Key) *macChain { return &macChain{mac: hmac.New(sha256.New, key.inner[:])} }
 
 // next returns the authentication tag for the next part of the file. For the first part, pass the file's first line as before,
 // so that the line is authenticated too. For all other parts, before is empty.
-func (c *chain) next(before string, head uint32, part []byte) []byte {
+func (c *macChain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])
 	_, _ = c.mac.Write([]byte(before))

@@ -83,7 +83,7 @@ func NewFileID() string {
 
 // Name returns the file name of the backup. It contains the creation time, so the names of one [Lineage] sort by time.
 func (m *Manifest) Name() string {
-	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTime), m.Index, Suffix)
+	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTimeLayout), m.Index, Suffix)
 }
 
 // KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one of them. The result is nil
@@ -117,7 +117,7 @@ func Lineage(clusterID, history string) string {
 	return clusterID + "." + history
 }
 
-const nameTime = "20060102T150405Z"
+const nameTimeLayout = "20060102T150405Z"
 
 // ParseName returns the [Lineage] and the time in a [Manifest.Name]. ok is false if the name is invalid.
 func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
@@ -125,7 +125,7 @@ func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
 	rest, begins := strings.CutPrefix(rest, "keysteward-")
 	rest, index, has := cutLast(rest)
 	lineage, stamp, also := cutLast(rest)
-	madeAt, err := time.Parse(nameTime, stamp)
+	madeAt, err := time.Parse(nameTimeLayout, stamp)
 	digits := strings.Trim(index, "0123456789") == ""
 	ok = ends && begins && has && also && lineage != "" && index != "" && digits && err == nil
 	return lineage, madeAt, ok

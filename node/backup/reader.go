@@ -40,7 +40,7 @@ type Header struct {
 // once Read has returned io.EOF.
 type Reader struct {
 	in          io.Reader
-	chain       *chain // chain is nil if the reader has no key.
+	chain       *macChain // chain is nil if the reader has no key.
 	sum         hash.Hash
 	n           int64
 	manifestSum [sha256.Size]byte
@@ -53,15 +53,15 @@ type Reader struct {
 // ReadHeader reads the manifest but does not authenticate it; [NewReader] does that. The error wraps [ErrNotABackup],
 // [ErrNewer], [ErrTruncated], [ErrDamaged] or an I/O error.
 func ReadHeader(in io.Reader) (*Header, error) {
-	line := make([]byte, len(first))
+	line := make([]byte, len(formatLine))
 	n, err := io.ReadFull(in, line)
 	if err != nil && !isEnd(err) {
 		return nil, fmt.Errorf("read backup: %w", err)
 	}
-	if err := checkFirst(string(line[:n])); err != nil {
+	if err := checkFormatLine(string(line[:n])); err != nil {
 		return nil, err
 	}
-	head, err := readHead(in)
+	head, err := readLengthPrefix(in)
 	if err != nil {
 		return nil, err
 	}
@@ -76,11 +76,11 @@ func ReadHeader(in io.Reader) (*Header, error) {
 	return h, err
 }
 
-func checkFirst(line string) error {
+func checkFormatLine(line string) error {
 	switch rest, begins := strings.CutPrefix(line, magic); {
-	case line == first:
+	case line == formatLine:
 		return nil
-	case strings.HasPrefix(first, line) && line != "":
+	case strings.HasPrefix(formatLine, line) && line != "":
 		return ErrTruncated
 	case !begins:
 		return ErrNotABackup
@@ -105,7 +105,7 @@ func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 		return nil, errNoKey
 	}
 	r.chain = newChain(*key)
-	if !hmac.Equal(h.tag[:], r.chain.next(first, uint32(len(h.raw)), h.raw)) { //nolint:gosec // bounded by maxManifest
+	if !hmac.Equal(h.tag[:], r.chain.next(formatLine, uint32(len(h.raw)), h.raw)) { //nolint:gosec // bounded by maxManifest
 		return nil, fmt.Errorf("%w: manifest", ErrDamaged)
 	}
 	return r, nil
@@ -130,12 +130,12 @@ func (r *Reader) Trailer() Trailer { return r.trailer }
 
 // next reads one chunk or the trailer.
 func (r *Reader) next() error {
-	head, err := readHead(r.in)
+	head, err := readLengthPrefix(r.in)
 	if err != nil {
 		return err
 	}
-	length := head &^ lastPart
-	last := head&lastPart != 0
+	length := head &^ lastPartFlag
+	last := head&lastPartFlag != 0
 	trailerTooLong := last && length > maxTrailer
 	if length == 0 || length > maxChunk || trailerTooLong {
 		return fmt.Errorf("%w: part of %d bytes after byte %d", ErrDamaged, length, r.n)
@@ -177,7 +177,7 @@ func (r *Reader) end(trailer []byte) error {
 	return io.EOF
 }
 
-func readHead(in io.Reader) (uint32, error) {
+func readLengthPrefix(in io.Reader) (uint32, error) {
 	var b [4]byte
 	if err := readFull(in, b[:]); err != nil {
 		return 0, err

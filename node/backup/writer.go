@@ -12,17 +12,17 @@ import (
 
 const (
 	magic = "keysteward backup "
-	// first is the first line of a file of this format.
-	first = magic + "1\n"
+	// formatLine is the first line of a file of this format.
+	formatLine = magic + "1\n"
 
 	// maxChunk is the maximum size of a chunk in bytes. The snapshot is written in chunks, each followed by an HMAC tag.
 	maxChunk = 256 << 10
 	// maxManifest is the maximum size of the manifest in bytes. The keyring takes up most of a manifest.
 	maxManifest = 1 << 20
 	maxTrailer  = 1 << 10
-	// lastPart is a flag in the length prefix that each part of the file has. It is set for the final part, the trailer.
-	lastPart = 1 << 31
-	tagBytes = sha256.Size
+	// lastPartFlag is a flag in the length prefix that each part of the file has. It is set for the final part, the trailer.
+	lastPartFlag = 1 << 31
+	tagBytes     = sha256.Size
 )
 
 var errNoKey = errors.New("the key of a backup is empty")
@@ -31,7 +31,7 @@ var errNoKey = errors.New("the key of a backup is empty")
 // readers reject the file as truncated.
 type Writer struct {
 	out         io.Writer
-	chain       *chain
+	chain       *macChain
 	sum         hash.Hash
 	n           int64
 	manifestSum [sha256.Size]byte
@@ -57,9 +57,9 @@ func NewWriter(out io.Writer, key Key, m *Manifest) (*Writer, error) {
 	w := &Writer{
 		out: out, chain: newChain(key), sum: sha256.New(), manifestSum: sha256.Sum256(encoded), chunk: make([]byte, 0, maxChunk),
 	}
-	w.err = writeAll(out, []byte(first))
+	w.err = writeAll(out, []byte(formatLine))
 	if w.err == nil {
-		w.part(first, 0, encoded)
+		w.part(formatLine, 0, encoded)
 	}
 	return w, w.err
 }
@@ -89,7 +89,7 @@ func (w *Writer) Close() error {
 	if err != nil {
 		return fmt.Errorf("end of a backup: %w", err)
 	}
-	w.part("", lastPart, trailer)
+	w.part("", lastPartFlag, trailer)
 	if w.err != nil {
 		return w.err
 	}

@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-func (f Folder) clock(node string) string { return filepath.Join(string(f), node+".clock") }
+func (f Folder) clockFile(node string) string { return filepath.Join(string(f), node+".clock") }
 
 // SetClock shifts the node's wall clock by an offset. An offset of 0 resets the clock.
 func (f Folder) SetClock(node string, offset time.Duration) error {
 	if offset != 0 {
-		return f.writeFile(f.clock(node), offset.String())
+		return f.writeFile(f.clockFile(node), offset.String())
 	}
-	if err := os.Remove(f.clock(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(f.clockFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("set the clock of %s: %w", node, err)
 	}
 	return nil
 }
 
-func (f Folder) offset(node string) time.Duration { return readDuration(f.clock(node)) }
+func (f Folder) offset(node string) time.Duration { return readDuration(f.clockFile(node)) }
 
 // readDuration returns the duration in a file, or 0 if there is none.
 func readDuration(path string) time.Duration {
@@ -38,17 +38,17 @@ func readDuration(path string) time.Duration {
 	return duration
 }
 
-func (f Folder) pace(node string) string { return filepath.Join(string(f), node+".pace") }
+func (f Folder) paceFile(node string) string { return filepath.Join(string(f), node+".pace") }
 
 // SlowClock makes the node's clock run slower by the given factor, beginning with the node's next start. The node then
 // notices lost connections late, so it can still believe that it leads after the other members have given up on it.
 func (f Folder) SlowClock(node string, times int) error {
-	return f.writeFile(f.pace(node), strconv.Itoa(times))
+	return f.writeFile(f.paceFile(node), strconv.Itoa(times))
 }
 
 // clockFactor returns the factor that SlowClock has set for the node, or 1.
 func (f Folder) clockFactor(node string) int {
-	text, err := os.ReadFile(f.pace(node))
+	text, err := os.ReadFile(f.paceFile(node))
 	if err != nil {
 		return 1
 	}

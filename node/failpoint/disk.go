@@ -42,31 +42,31 @@ func (l LogFault) parse() (err error, late time.Duration) { //nolint:revive,stat
 	return nil, late
 }
 
-func (f Folder) log(node string) string { return filepath.Join(string(f), node+".log") }
+func (f Folder) logFile(node string) string { return filepath.Join(string(f), node+".log") }
 
 // FailLog makes every write to the node's log fail until HealLog.
 func (f Folder) FailLog(node string, how LogFault) error {
-	return f.writeFile(f.log(node), string(how))
+	return f.writeFile(f.logFile(node), string(how))
 }
 
 // StallLog delays every write to the node's log until HealLog is called. HealLog also releases the writes that are waiting.
 func (f Folder) StallLog(node string, by time.Duration) error {
-	return f.writeFile(f.log(node), stall+by.String())
+	return f.writeFile(f.logFile(node), stall+by.String())
 }
 
 // HealLog ends FailLog and StallLog.
 func (f Folder) HealLog(node string) error {
-	if err := os.Remove(f.log(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(f.logFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("heal the log of %s: %w", node, err)
 	}
 	return nil
 }
 
-func (f Folder) syncs(node string) string { return filepath.Join(string(f), node+".syncs") }
+func (f Folder) syncsFile(node string) string { return filepath.Join(string(f), node+".syncs") }
 
 // SlowSyncs delays each sync of the node's log, term and vote. A delay of 0 ends that.
 func (f Folder) SlowSyncs(node string, by time.Duration) error {
-	return f.writeFile(f.syncs(node), by.String())
+	return f.writeFile(f.syncsFile(node), by.String())
 }
 
 // writeFile writes a file atomically.
@@ -84,7 +84,7 @@ func (f Folder) writeFile(path, text string) error {
 
 // write runs the callback do, which writes to the node's log. If a test has configured a fault, the write fails or is delayed.
 func (f Folder) write(node string, do func() error) error {
-	text, err := os.ReadFile(f.log(node))
+	text, err := os.ReadFile(f.logFile(node))
 	if err != nil {
 		return do() // No fault is configured.
 	}
@@ -97,7 +97,7 @@ func (f Folder) write(node string, do func() error) error {
 		return &fs.PathError{Op: "write", Path: "log of " + node, Err: failure}
 	}
 	for until := time.Now().Add(late); time.Now().Before(until); time.Sleep(pollInterval) {
-		if _, err := os.Lstat(f.log(node)); err != nil {
+		if _, err := os.Lstat(f.logFile(node)); err != nil {
 			break
 		}
 	}

@@ -45,29 +45,29 @@ func TestLogStalls(t *testing.T) {
 
 	require.NoError(t, f.StallLog("n1", time.Hour))
 	var done atomic.Bool
-	over := make(chan struct{})
+	finished := make(chan struct{})
 	go func() {
-		defer close(over)
+		defer close(finished)
 		_ = f.write("n1", func() error { done.Store(true); return nil })
 	}()
 	require.Never(t, done.Load, 30*time.Millisecond, time.Millisecond)
 	require.NoError(t, f.HealLog("n1"))
-	<-over
+	<-finished
 	require.True(t, done.Load())
 }
 
-func TestWordsAreHeld(t *testing.T) {
+func TestRequestsAreHeld(t *testing.T) {
 	t.Parallel()
 	f := Folder(t.TempDir())
 	f.awaitRelease("n1") // requests are not held
 	require.NoError(t, f.HoldRequests("n1"))
 	f.awaitRelease("n2")
-	var handed atomic.Bool
-	over := make(chan struct{})
-	go func() { defer close(over); f.awaitRelease("n1"); handed.Store(true) }()
-	require.Never(t, handed.Load, 30*time.Millisecond, time.Millisecond)
+	var released atomic.Bool
+	finished := make(chan struct{})
+	go func() { defer close(finished); f.awaitRelease("n1"); released.Store(true) }()
+	require.Never(t, released.Load, 30*time.Millisecond, time.Millisecond)
 	require.NoError(t, f.ReleaseRequests("n1"))
-	<-over
+	<-finished
 	require.NoError(t, f.ReleaseRequests("n1"), "it is not held")
 	require.Error(t, Folder(filepath.Join(string(f), "gone")).HoldRequests("n1"))
 }
@@ -84,10 +84,10 @@ func TestClock(t *testing.T) {
 	require.NoError(t, f.SetClock("n1", 0))
 	require.NoError(t, f.SetClock("n1", 0), "it is right")
 	require.Zero(t, f.offset("n1"))
-	require.NoError(t, os.WriteFile(f.clock("n1"), []byte("noon"), 0o600))
+	require.NoError(t, os.WriteFile(f.clockFile("n1"), []byte("noon"), 0o600))
 	require.Zero(t, f.offset("n1"))
 	for text, want := range map[string]int{"4": 4, "0": 1, "-2": 1, "slow": 1} {
-		require.NoError(t, f.writeFile(f.pace("n1"), text))
+		require.NoError(t, f.writeFile(f.paceFile("n1"), text))
 		require.Equal(t, want, f.clockFactor("n1"), text)
 		require.Equal(t, 1, f.clockFactor("n2"))
 	}
@@ -117,13 +117,13 @@ func TestWriteAndNow(t *testing.T) {
 	require.NoError(t, f.SnapshotOften())
 	require.Equal(t, Enabled, FrequentSnapshots())
 	require.NoError(t, f.HoldRequests("n1"))
-	handed := make(chan struct{})
-	go func() { defer close(handed); BeforeRaft() }()
+	released := make(chan struct{})
+	go func() { defer close(released); BeforeRaft() }()
 	if Enabled {
-		require.Never(t, func() bool { return isClosed(handed) }, 30*time.Millisecond, time.Millisecond)
+		require.Never(t, func() bool { return isClosed(released) }, 30*time.Millisecond, time.Millisecond)
 		require.NoError(t, f.ReleaseRequests("n1"))
 	}
-	<-handed
+	<-released
 	require.False(t, KeepWholeLog())
 	require.NoError(t, f.KeepLog())
 	require.Equal(t, Enabled, KeepWholeLog())

@@ -32,15 +32,15 @@ const pollInterval = 2 * time.Millisecond
 // Folder is the path of the folder through which tests and processes communicate.
 type Folder string
 
-func (f Folder) armed(n Name) string { return filepath.Join(string(f), string(n)+".armed") }
+func (f Folder) armedFile(n Name) string { return filepath.Join(string(f), string(n)+".armed") }
 
-func (f Folder) hit(n Name, pid string) string {
+func (f Folder) hitFile(n Name, pid string) string {
 	return filepath.Join(string(f), string(n)+".hit."+pid)
 }
 
 // Arm stops the next process that reaches the point.
 func (f Folder) Arm(n Name) error {
-	if err := os.WriteFile(f.armed(n), nil, 0o600); err != nil {
+	if err := os.WriteFile(f.armedFile(n), nil, 0o600); err != nil {
 		return fmt.Errorf("arm failpoint %s: %w", n, err)
 	}
 	return nil
@@ -65,11 +65,11 @@ func (f Folder) Caught(n Name) (pid int, err error) {
 
 // Release disarms the point and lets a stopped process continue.
 func (f Folder) Release(n Name) error {
-	files, err := filepath.Glob(f.hit(n, "*"))
+	files, err := filepath.Glob(f.hitFile(n, "*"))
 	if err != nil {
 		return fmt.Errorf("release failpoint %s: %w", n, err)
 	}
-	for _, file := range append([]string{f.armed(n)}, files...) {
+	for _, file := range append([]string{f.armedFile(n)}, files...) {
 		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("release failpoint %s: %w", n, err)
 		}
@@ -79,8 +79,8 @@ func (f Folder) Release(n Name) error {
 
 // reach blocks if the point is armed, and returns when the test releases the point.
 func (f Folder) reach(n Name) {
-	hit := f.hit(n, strconv.Itoa(os.Getpid()))
-	if os.Rename(f.armed(n), hit) != nil {
+	hit := f.hitFile(n, strconv.Itoa(os.Getpid()))
+	if os.Rename(f.armedFile(n), hit) != nil {
 		return // The point is not armed, or another process reached it first.
 	}
 	for {

@@ -47,7 +47,7 @@ func TestArmedPointCatchesOne(t *testing.T) {
 	all.Wait()
 	require.Zero(t, caught(t, f, "a"))
 	require.NoError(t, f.Release("a"), "there is nothing to release")
-	require.FileExists(t, f.armed("ab"))
+	require.FileExists(t, f.armedFile("ab"))
 }
 
 func TestReleaseDisarms(t *testing.T) {
@@ -60,7 +60,7 @@ func TestReleaseDisarms(t *testing.T) {
 }
 
 // A process continues if the test's folder is deleted.
-func TestFolderIsGone(t *testing.T) {
+func TestFolderIsDeleted(t *testing.T) {
 	t.Parallel()
 	f := Folder(filepath.Join(t.TempDir(), "folder"))
 	require.NoError(t, os.Mkdir(string(f), 0o700))
@@ -89,7 +89,7 @@ func TestReach(t *testing.T) {
 	}
 	<-done
 	if !Enabled {
-		require.FileExists(t, f.armed("a"))
+		require.FileExists(t, f.armedFile("a"))
 	}
 }
 
@@ -101,5 +101,5 @@ func TestReachWithoutAFolder(t *testing.T) {
 	require.NoError(t, f.Arm("a"))
 	require.False(t, Armed("a"))
 	Reach("a")
-	require.FileExists(t, f.armed("a"), "the point has caught this process")
+	require.FileExists(t, f.armedFile("a"), "the point has caught this process")
 }

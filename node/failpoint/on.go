@@ -25,7 +25,7 @@ func Armed(n Name) bool {
 	if folder == "" {
 		return false
 	}
-	_, err := os.Lstat(Folder(folder).armed(n))
+	_, err := os.Lstat(Folder(folder).armedFile(n))
 	return err == nil
 }
 
@@ -46,7 +46,7 @@ func Synced(count int) {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
 	if folder != "" && node != nil {
-		time.Sleep(time.Duration(count) * readDuration(Folder(folder).syncs(*node)))
+		time.Sleep(time.Duration(count) * readDuration(Folder(folder).syncsFile(*node)))
 	}
 }
 

@@ -34,19 +34,19 @@ func Gwei(wei *big.Int) string { return Decimal(wei, GweiDigits) }
 
 // Decimal formats n divided by 10^places, exactly and without trailing zeros. places must be positive.
 func Decimal(n *big.Int, places int) string {
-	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, power(places)).FloatString(places), "0"), ".")
+	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, powerOfTen(places)).FloatString(places), "0"), ".")
 }
 
 // Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is set. Set roundUp for an
 // amount that must be paid.
 func Hundredths(n *big.Int, places int, roundUp bool) string {
-	hundredths, rest := new(big.Int).QuoRem(n, power(places-2), new(big.Int))
+	hundredths, rest := new(big.Int).QuoRem(n, powerOfTen(places-2), new(big.Int))
 	if roundUp && rest.Sign() > 0 {
 		hundredths.Add(hundredths, big.NewInt(1))
 	}
-	return new(big.Rat).SetFrac(hundredths, power(2)).FloatString(2)
+	return new(big.Rat).SetFrac(hundredths, powerOfTen(2)).FloatString(2)
 }
 
-func power(places int) *big.Int {
+func powerOfTen(places int) *big.Int {
 	return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(places)), nil)
 }

@@ -99,13 +99,13 @@ func (a *protocolListener) Close() error {
 }
 
 // Addr implements net.Listener.
-func (a *protocolListener) Addr() net.Addr { return advertised(a.link.address) }
+func (a *protocolListener) Addr() net.Addr { return advertisedAddr(a.link.address) }
 
-// advertised is a net.Addr that holds the address at which other members reach this node. It can contain a host name.
-type advertised string
+// advertisedAddr is a net.Addr that holds the address at which other members reach this node. It can contain a host name.
+type advertisedAddr string
 
 // Network implements net.Addr.
-func (advertised) Network() string { return "tcp" }
+func (advertisedAddr) Network() string { return "tcp" }
 
 // String implements net.Addr.
-func (a advertised) String() string { return string(a) }
+func (a advertisedAddr) String() string { return string(a) }

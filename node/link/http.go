@@ -45,7 +45,7 @@ func (k *Link) StreamTransport() http.RoundTripper {
 func (k *Link) dialHTTP(ctx context.Context, _, address string) (net.Conn, error) {
 	conn, err := k.Dial(ctx, address)
 	if err != nil && !errors.Is(err, errDropped) {
-		return nil, vacant{err}
+		return nil, vacantError{err}
 	}
 	return conn, err
 }
@@ -80,9 +80,9 @@ func ConnOf(ctx context.Context) net.Conn {
 	return conn
 }
 
-type vacant struct{ error }
+type vacantError struct{ error }
 
-func (v vacant) Unwrap() []error { return []error{v.error, ErrVacant} }
+func (v vacantError) Unwrap() []error { return []error{v.error, ErrVacant} }
 
 // Post sends a request to a member and returns at most limit bytes of its answer. Any status but 200 is an error.
 func Post(ctx context.Context, c *http.Client, address, path string, body []byte, limit int64) ([]byte, error) {

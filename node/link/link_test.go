@@ -93,7 +93,7 @@ func TestProtocolsAreSorted(t *testing.T) {
 	t.Parallel()
 	k := listen(t)
 	dialWith(t, k, "R\x05n1-ab.")
-	c, err := (&stream{protocolListener: k.raft, nodeID: "n1-ab"}).Accept()
+	c, err := (&streamLayer{protocolListener: k.raft, nodeID: "n1-ab"}).Accept()
 	require.NoError(t, err)
 	rest := make([]byte, 1)
 	_, err = io.ReadFull(c, rest)
@@ -130,7 +130,7 @@ func TestOtherTarget(t *testing.T) {
 	t.Parallel()
 	k := listen(t)
 	j := &logtest.Log{}
-	s := &stream{protocolListener: k.raft, nodeID: "n1-new", log: logTo(j)}
+	s := &streamLayer{protocolListener: k.raft, nodeID: "n1-new", log: logTo(j)}
 	wrong := dialWith(t, k, "R\x06n1-old")
 	right := make(chan net.Conn, 1)
 	var running sync.WaitGroup

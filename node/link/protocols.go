@@ -13,13 +13,13 @@ import (
 // RaftLayer returns the stream layer that carries Raft's requests for the node with this ID. It dials addresses of the form
 // ID@host:port.
 func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
-	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
+	return &streamLayer{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
 }
 
 // ServeTerms serves other members' queries for this node's Raft term, until the link is closed. It passes each connection that
 // is addressed to nodeID to the callback answer.
 func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)) {
-	listener := &stream{protocolListener: k.terms, nodeID: nodeID, log: log}
+	listener := &streamLayer{protocolListener: k.terms, nodeID: nodeID, log: log}
 	k.running.Go(func() {
 		for {
 			conn, err := listener.Accept()
@@ -43,23 +43,23 @@ func (k *Link) DialTerms(ctx context.Context, member raft.Server) (net.Conn, err
 	return k.dial(ctx, string(member.Address), protocolTerm, string(member.ID))
 }
 
-// stream implements raft.StreamLayer.
-type stream struct {
+// streamLayer implements raft.StreamLayer.
+type streamLayer struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
 	ended  chan<- struct{} // ended is signaled when an accepted connection is closed. It may be nil.
 }
 
-// accepted wraps an incoming connection, so that closing the connection sends a signal on a channel. Raft closes a connection
+// acceptedConn wraps an incoming connection, so that closing the connection sends a signal on a channel. Raft closes a connection
 // only after it has answered the last request on it.
-type accepted struct {
+type acceptedConn struct {
 	*linkConn
 	ended chan<- struct{}
 }
 
 // Close implements net.Conn.
-func (a accepted) Close() error {
+func (a acceptedConn) Close() error {
 	select {
 	case a.ended <- struct{}{}:
 	default:
@@ -69,14 +69,14 @@ func (a accepted) Close() error {
 
 // Accept implements net.Listener. When a peer connects, it names the node ID that it wants to reach. Accept closes the
 // connection if that is not this node's ID.
-func (s *stream) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	for {
 		c, err := s.next()
 		if err != nil {
 			return nil, err
 		}
 		if c.target == s.nodeID {
-			return accepted{c, s.ended}, nil
+			return acceptedConn{c, s.ended}, nil
 		}
 		s.log.Warn("connection meant for another node", "asked", c.target, "node", s.nodeID)
 		_ = c.Close()
@@ -84,7 +84,7 @@ func (s *stream) Accept() (net.Conn, error) {
 }
 
 // Dial implements raft.StreamLayer.
-func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.link.ctx, timeout)
 	defer cancel()
 	target, hostPort, _ := strings.Cut(string(address), "@")

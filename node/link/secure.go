@@ -115,14 +115,14 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	addresses := g.addresses()
 	if !slices.ContainsFunc(addresses, func(a string) bool { return validFor(leaf, a) == nil }) && !g.isAllowedHost(leaf) {
 		return fmt.Errorf("%w: certificate of %s is for %s, members are at %s",
-			ErrNotMember, leaf.Subject, strings.Join(namesOf(leaf), ", "), strings.Join(addresses, ", "))
+			ErrNotMember, leaf.Subject, strings.Join(certificateHosts(leaf), ", "), strings.Join(addresses, ", "))
 	}
 	return nil
 }
 
 // isAllowedHost reports whether AllowHost accepts one of the host names or IP addresses in a certificate.
 func (g *memberAuth) isAllowedHost(leaf *x509.Certificate) bool {
-	return g.AllowHost != nil && slices.ContainsFunc(namesOf(leaf), g.AllowHost)
+	return g.AllowHost != nil && slices.ContainsFunc(certificateHosts(leaf), g.AllowHost)
 }
 
 // addresses returns the addresses of the current members and of the nodes that bootstrapped the cluster.
@@ -201,7 +201,7 @@ func validFor(leaf *x509.Certificate, address string) error {
 	return leaf.VerifyHostname(host)
 }
 
-func namesOf(c *x509.Certificate) []string {
+func certificateHosts(c *x509.Certificate) []string {
 	list := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		list = append(list, ip.String())

@@ -53,7 +53,7 @@ func OpenHeaders(flag, path string, addresses []string, log *slog.Logger) (*Head
 	return &Headers{byOrigin: value}, nil
 }
 
-func (h *Headers) of(u *url.URL) http.Header {
+func (h *Headers) forURL(u *url.URL) http.Header {
 	if h == nil {
 		return nil
 	}

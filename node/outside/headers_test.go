@@ -29,7 +29,7 @@ func TestEachHostGetsItsCurrentHeaders(t *testing.T) {
 		path := fileWith(t, "\ufeff# keys\r\n[A]\r\n x-key : one:1 \r\n\r\n[https://b:1/]\r\nX-Key:two")
 		headers, err := OpenHeaders("--headers", path, threeHosts, nil)
 		require.NoError(t, err)
-		of := func(host string) http.Header { return headers.of(&url.URL{Scheme: "https", Host: host}) }
+		of := func(host string) http.Header { return headers.forURL(&url.URL{Scheme: "https", Host: host}) }
 		require.Equal(t, http.Header{"X-Key": {"one:1"}}, of("a"))
 		require.Equal(t, http.Header{"X-Key": {"two"}}, of("b:1"))
 		require.Empty(t, of("b:2"))

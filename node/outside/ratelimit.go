@@ -33,8 +33,8 @@ func newRateLimit(firstPause time.Duration) *rateLimit {
 	return &rateLimit{backoff: sleep.Backoff{First: cmp.Or(firstPause, BriefPause), Max: maxBackoff}}
 }
 
-// admit returns nil when a request may be sent.
-func (l *rateLimit) admit(ctx context.Context) error {
+// allow returns nil when a request may be sent.
+func (l *rateLimit) allow(ctx context.Context) error {
 	for {
 		l.mu.Lock()
 		left := time.Until(l.until)
@@ -58,17 +58,17 @@ func (l *rateLimit) record(refusal *Refusal, header http.Header) {
 		l.backoff.Reset()
 		return
 	}
-	asked := RetryAfter(header)
-	overloaded := refusal.Status == http.StatusServiceUnavailable && asked > 0
+	retryAfter := RetryAfter(header)
+	overloaded := refusal.Status == http.StatusServiceUnavailable && retryAfter > 0
 	if !refusal.RateLimited && !overloaded {
 		return
 	}
 	now := time.Now()
 	if now.Before(l.until) {
 		// Requests that were in flight together count as one failure.
-		refusal.Pause = max(asked, l.cause.Pause)
+		refusal.Pause = max(retryAfter, l.cause.Pause)
 	} else {
-		refusal.Pause = max(asked, l.backoff.Next())
+		refusal.Pause = max(retryAfter, l.backoff.Next())
 	}
 	l.until = now.Add(refusal.Pause)
 	l.cause = *refusal

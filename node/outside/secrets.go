@@ -106,7 +106,7 @@ func (s Secrets) redact(text string) string {
 	folded := lowerASCII(text)
 	for _, secret := range s {
 		for _, spelling := range []string{secret, url.QueryEscape(secret), url.PathEscape(secret)} {
-			mark(hidden, folded, lowerASCII(spelling))
+			markSecretBytes(hidden, folded, lowerASCII(spelling))
 		}
 	}
 	var result strings.Builder
@@ -121,9 +121,9 @@ func (s Secrets) redact(text string) string {
 	return result.String()
 }
 
-// mark sets hidden for all bytes of the text that belong to a piece of the secret. A very short secret is marked only as a
+// markSecretBytes sets hidden for all bytes of the text that belong to a piece of the secret. A very short secret is marked only as a
 // whole word, because otherwise no text would stay readable.
-func mark(hidden []bool, text, secret string) {
+func markSecretBytes(hidden []bool, text, secret string) {
 	length := min(len(secret), pieceLength)
 	for start := range len(text) - length + 1 {
 		end := start + length

@@ -24,7 +24,7 @@ import (
 	"time"
 )
 
-// Services hands out one [Service] per URL, so that all callers in a process respect the same rate limit. A nil *Services is
+// Services provides one [Service] per URL, so that all callers in a process respect the same rate limit. A nil *Services is
 // valid: it has no headers and shares nothing.
 type Services struct {
 	// Headers may be nil.
@@ -83,10 +83,10 @@ type Answer struct {
 // During the pause after a rate limit, Call sends nothing, and returns the refusal that began the pause. If the pause is
 // brief, Call waits for its end instead.
 func (s *Service) Call(ctx context.Context, client *http.Client, q Request, read func(Answer) error) error {
-	if err := s.limit.admit(ctx); err != nil {
+	if err := s.limit.allow(ctx); err != nil {
 		return err
 	}
-	header := s.headers.of(s.url)
+	header := s.headers.forURL(s.url)
 	secrets := secretsOf(header, s.url, s.proxy)
 	response, err := s.send(ctx, *client, q, header)
 	if err != nil {
@@ -160,7 +160,7 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if err := t.limit.admit(r.Context()); err != nil {
+	if err := t.limit.allow(r.Context()); err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close()
 		}

@@ -23,11 +23,11 @@ func (m *Material) checkChainUsage(cfg Config, now time.Time) error {
 		return nil
 	}
 	for _, c := range withIssuers(m.chain[0], m.chain) {
-		if !allows(c, x509.ExtKeyUsageServerAuth) {
+		if !allowsUsage(c, x509.ExtKeyUsageServerAuth) {
 			return forbiddenUse(cfg.Cert, x509.ExtKeyUsageServerAuth)
 		}
 	}
-	allowsClients := func(c *x509.Certificate) bool { return allows(c, x509.ExtKeyUsageClientAuth) }
+	allowsClients := func(c *x509.Certificate) bool { return allowsUsage(c, x509.ExtKeyUsageClientAuth) }
 	if len(m.authorities) > 0 && !slices.ContainsFunc(m.authorities, allowsClients) {
 		return forbiddenUse(cfg.CA, x509.ExtKeyUsageClientAuth)
 	}

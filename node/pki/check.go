@@ -49,14 +49,14 @@ var useNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server",
 // checkUsage checks that the certificate allows all the given extended key usages.
 func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) error {
 	for _, use := range uses {
-		if !allows(leaf, use) {
+		if !allowsUsage(leaf, use) {
 			return fmt.Errorf("%w: %s is not a %s certificate (extended key usage)", ErrFiles, path, useNames[use])
 		}
 	}
 	return nil
 }
 
-func allows(c *x509.Certificate, use x509.ExtKeyUsage) bool {
+func allowsUsage(c *x509.Certificate, use x509.ExtKeyUsage) bool {
 	unrestricted := len(c.ExtKeyUsage) == 0 && len(c.UnknownExtKeyUsage) == 0
 	return unrestricted || slices.Contains(c.ExtKeyUsage, use) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
@@ -93,7 +93,7 @@ const (
 func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	until := m.chain[0].NotAfter
 	for _, c := range m.chain {
-		if code, detail := within(c, cfg.Cert, now); code != codeValid {
+		if code, detail := checkValidAt(c, cfg.Cert, now); code != codeValid {
 			return code, detail
 		}
 		until = earlier(until, c.NotAfter)
@@ -102,7 +102,7 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	var worst, why string
 	var last time.Time
 	for _, c := range m.authorities {
-		code, detail := within(c, cfg.CA, now)
+		code, detail := checkValidAt(c, cfg.CA, now)
 		if code == codeValid && c.NotAfter.After(last) {
 			last = c.NotAfter
 		} else if code != codeValid {
@@ -116,21 +116,21 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	if !last.IsZero() {
 		until = earlier(until, last)
 	}
-	life := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
-	if left := until.Sub(now); left < min(warnBefore, life/warnShare) {
-		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s", cfg.Cert, durationText(left), stamp(until))
+	lifetime := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
+	if left := until.Sub(now); left < min(warnBefore, lifetime/warnShare) {
+		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s", cfg.Cert, durationText(left), formatTime(until))
 	}
-	return codeValid, "valid until " + stamp(until)
+	return codeValid, "valid until " + formatTime(until)
 }
 
-func within(c *x509.Certificate, path string, now time.Time) (code, detail string) {
+func checkValidAt(c *x509.Certificate, path string, now time.Time) (code, detail string) {
 	switch {
 	case now.Before(c.NotBefore):
 		return codeEarly, fmt.Sprintf("%s (%s) is not valid before %s, this machine's clock says %s: check the clock",
-			path, c.Subject, stamp(c.NotBefore), stamp(now))
+			path, c.Subject, formatTime(c.NotBefore), formatTime(now))
 	case now.After(c.NotAfter):
 		return codeExpired, fmt.Sprintf("%s (%s) expired at %s, this machine's clock says %s. Renew it: "+
-			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, stamp(c.NotAfter), stamp(now))
+			"docs/runbook.md#a-certificate-has-expired", path, c.Subject, formatTime(c.NotAfter), formatTime(now))
 	}
 	return codeValid, ""
 }
@@ -142,7 +142,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // durationText formats a duration, rounded down to days or, below two days, to minutes.
 func durationText(d time.Duration) string {
@@ -164,5 +164,5 @@ func VerifyErrorText(err error) string {
 		return invalid.Error()
 	}
 	return fmt.Sprintf("expired or not yet valid: certificate of %s is valid from %s to %s",
-		invalid.Cert.Subject, stamp(invalid.Cert.NotBefore), stamp(invalid.Cert.NotAfter))
+		invalid.Cert.Subject, formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
 }

@@ -18,10 +18,10 @@ import (
 const (
 	// reloadInterval is the minimum time between two checks of the files.
 	reloadInterval = reload.Interval
-	// repeatBad is how often a lasting problem is logged again. repeatSoon is how often a warning about an upcoming expiry is
+	// problemLogInterval is how often a lasting problem is logged again. expiryLogInterval is how often a warning about an upcoming expiry is
 	// repeated.
-	repeatBad  = time.Hour
-	repeatSoon = 24 * time.Hour
+	problemLogInterval = time.Hour
+	expiryLogInterval  = 24 * time.Hour
 )
 
 // Config configures a [Source].
@@ -170,7 +170,7 @@ func (s *Source) replace(now time.Time) {
 	s.mu.Unlock()
 	if differs {
 		s.cfg.Logger.Info("certificates replaced", "port", s.cfg.Port, "file", s.cfg.Cert,
-			"serial", fmt.Sprintf("%x", m.chain[0].SerialNumber), "notAfter", stamp(m.chain[0].NotAfter))
+			"serial", fmt.Sprintf("%x", m.chain[0].SerialNumber), "notAfter", formatTime(m.chain[0].NotAfter))
 	}
 }
 
@@ -210,9 +210,9 @@ func (s *Source) Port() string { return s.cfg.Port }
 // logState logs a changed state at once, and repeats problems at long intervals.
 func (s *Source) logState() {
 	code, detail := s.state()
-	repeat := repeatBad
+	repeat := problemLogInterval
 	if code == codeSoon {
-		repeat = repeatSoon
+		repeat = expiryLogInterval
 	}
 	now := s.cfg.Now()
 	s.mu.Lock()

@@ -103,12 +103,12 @@ func TestDamageIsFound(t *testing.T) {
 		}), "belongs to node n2"},
 		"an older term in a newer entry": {written(func(s *Store) error {
 			key := make([]byte, 1+indexBytes)
-			value := make([]byte, headBytes)
+			value := make([]byte, headerBytes)
 			putEntry(key, value, entry(70, 2))
 			_ = key
 			b := s.db.NewBatch()
 			l := entry(70, 2)
-			op := b.SetDeferred(1+indexBytes, headBytes+len(l.Data))
+			op := b.SetDeferred(1+indexBytes, headerBytes+len(l.Data))
 			putEntry(op.Key, op.Value, l)
 			return firstOf(op.Finish(), b.Commit(nil))
 		}), "the one before has term"},

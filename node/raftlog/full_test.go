@@ -50,14 +50,14 @@ func TestOpenOnFullDisk(t *testing.T) {
 	dir := used(t)
 	disk := &fullDisk{FS: vfs.Default, kind: ".sst"}
 	disk.full.Store(true)
-	var told atomic.Pointer[error]
+	var reported atomic.Pointer[error]
 	err := within(t, "Open", func() error {
-		_, err := openIn(disk, dir, quiet, func(err error) { told.Store(&err) })
+		_, err := openIn(disk, dir, quiet, func(err error) { reported.Store(&err) })
 		return err
 	})
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.NotErrorIs(t, err, ErrDamaged)
-	require.ErrorIs(t, *told.Load(), syscall.ENOSPC)
+	require.ErrorIs(t, *reported.Load(), syscall.ENOSPC)
 	disk.full.Store(false)
 	var s *Store
 	require.Eventually(t, func() bool { // until the abandoned goroutine has closed the store
@@ -75,8 +75,8 @@ func TestFlushFails(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, open(t, dir).Close())
 	disk := &fullDisk{FS: vfs.Default, kind: ".sst"}
-	var told atomic.Int32
-	s, err := openIn(disk, dir, quiet, func(error) { told.Add(1) })
+	var reported atomic.Int32
+	s, err := openIn(disk, dir, quiet, func(error) { reported.Add(1) })
 	require.NoError(t, err)
 	disk.full.Store(true)
 	last := uint64(0)
@@ -95,7 +95,7 @@ func TestFlushFails(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.ErrorIs(t, s.SetUint64([]byte(KeyCurrentTerm), 7), syscall.ENOSPC, "nothing is written any more")
 	require.NoError(t, within(t, "Close", s.Close))
-	require.EqualValues(t, 1, told.Load())
+	require.EqualValues(t, 1, reported.Load())
 }
 
 // The callback for failed writes is called before the store reacts to the error.
@@ -154,9 +154,9 @@ func TestNotCreated(t *testing.T) {
 // folder.
 func TestPanics(t *testing.T) {
 	t.Parallel()
-	err := recovered(func() error { panic(&fs.PathError{Op: "sync", Path: "x", Err: syscall.EIO}) })
+	err := catchPanic(func() error { panic(&fs.PathError{Op: "sync", Path: "x", Err: syscall.EIO}) })
 	require.ErrorIs(t, err, syscall.EIO)
 	require.NotErrorIs(t, err, ErrDamaged)
-	require.ErrorIs(t, recovered(func() error { panic("odd") }), ErrDamaged)
-	require.ErrorIs(t, recovered(func() error { panic(errors.New("odd")) }), ErrDamaged)
+	require.ErrorIs(t, catchPanic(func() error { panic("odd") }), ErrDamaged)
+	require.ErrorIs(t, catchPanic(func() error { panic(errors.New("odd")) }), ErrDamaged)
 }

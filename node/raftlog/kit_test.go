@@ -107,7 +107,7 @@ func change(t require.TestingT, path string, how func([]byte) []byte) {
 // content returns all entries and values of a log.
 func content(t require.TestingT, dir string) map[string]string {
 	all := map[string]string{}
-	require.NoError(t, walk(filepath.Join(dir, Folder), quiet, func(key, value []byte) error {
+	require.NoError(t, walkStore(filepath.Join(dir, Folder), quiet, func(key, value []byte) error {
 		all[string(key)] = string(value)
 		return nil
 	}, func(name, value []byte) error {

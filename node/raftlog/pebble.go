@@ -60,13 +60,13 @@ func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func
 		},
 	}
 	options.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
-	return openUnless(backgroundErrors, path, options)
+	return openUntilBackgroundError(backgroundErrors, path, options)
 }
 
-// openUnless opens a store, but gives up at the first error from backgroundErrors. This is needed because pebble.Open never
+// openUntilBackgroundError opens a store, but gives up at the first error from backgroundErrors. This is needed because pebble.Open never
 // returns if it cannot flush the write-ahead log, as on a full disk. The goroutine that called pebble.Open leaks, which is
 // harmless because the node stops.
-func openUnless(backgroundErrors <-chan error, path string, options *pebble.Options) (*pebble.DB, error) {
+func openUntilBackgroundError(backgroundErrors <-chan error, path string, options *pebble.Options) (*pebble.DB, error) {
 	type result struct {
 		db  *pebble.DB
 		err error
@@ -75,7 +75,7 @@ func openUnless(backgroundErrors <-chan error, path string, options *pebble.Opti
 	left := make(chan struct{})
 	go func() {
 		var r result
-		r.err = recovered(func() (err error) {
+		r.err = catchPanic(func() (err error) {
 			r.db, err = pebble.Open(path, options)
 			return err
 		})
@@ -83,7 +83,7 @@ func openUnless(backgroundErrors <-chan error, path string, options *pebble.Opti
 		case opened <- r:
 		case <-left:
 			if r.db != nil {
-				_ = recovered(r.db.Close)
+				_ = catchPanic(r.db.Close)
 			}
 		}
 	}()
@@ -115,7 +115,7 @@ type logger struct {
 	fail func(error)
 }
 
-type fatal struct{ err error }
+type fatalError struct{ err error }
 
 // Infof implements pebble.Logger.
 func (l *logger) Infof(format string, args ...any) {
@@ -136,15 +136,15 @@ func (l *logger) Fatalf(format string, args ...any) {
 		}
 	}
 	l.fail(err)
-	panic(fatal{err})
+	panic(fatalError{err})
 }
 
-// recovered runs the callback and turns a panic into an error. Pebble panics when it finds unexpected damage.
-func recovered(do func() error) (err error) {
+// catchPanic runs the callback and turns a panic into an error. Pebble panics when it finds unexpected damage.
+func catchPanic(do func() error) (err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
-		case fatal:
+		case fatalError:
 			err = p.err
 		case error:
 			// Report the panic as a damaged store, unless AsDamaged finds that it is an operating system error.

@@ -25,7 +25,7 @@ func (s *Store) startPurge(through uint64) {
 	go func() {
 		defer close(p.done)
 		previous.stop()
-		err := recovered(func() error { return s.db.Compact(ctx, entryKey(0), entryKey(through+1), false) })
+		err := catchPanic(func() error { return s.db.Compact(ctx, entryKey(0), entryKey(through+1), false) })
 		if err != nil && ctx.Err() == nil {
 			s.fail(s.writeError(err))
 		}

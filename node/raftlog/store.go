@@ -86,7 +86,7 @@ func openIn(disk vfs.FS, dataDir string, log *slog.Logger, fail func(error)) (*S
 		err = s.open(false, log)
 	}
 	if err == nil {
-		err = s.mark()
+		err = s.initMarker()
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", s.path, err), s.Close())
@@ -114,7 +114,7 @@ func (s *Store) open(readOnly bool, log *slog.Logger) (err error) {
 	return s.readBounds()
 }
 
-func (s *Store) mark() error {
+func (s *Store) initMarker() error {
 	m, err := s.currentMark()
 	if err == nil {
 		s.marker, err = openMarker(s.path, m)
@@ -177,7 +177,7 @@ func (s *Store) Close() error {
 	s.closed = true
 	var err error
 	if s.db != nil {
-		err = recovered(s.db.Close)
+		err = catchPanic(s.db.Close)
 	}
 	if s.broken != nil && !errors.Is(s.broken, errReadOnly) {
 		err = nil // The failure was already reported.
@@ -191,9 +191,9 @@ func (s *Store) Close() error {
 
 func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
-// change runs a callback that writes to the store, while holding the write lock. Once a write has failed, change returns that
+// withWriteLock runs a callback that writes to the store, while holding the write lock. Once a write has failed, change returns that
 // error without running the callback.
-func (s *Store) change(do func() error) error {
+func (s *Store) withWriteLock(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	// A failure outside of a write, such as a failed background flush, also ends all writing.
@@ -203,7 +203,7 @@ func (s *Store) change(do func() error) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	if err := failpoint.Write(func() error { return recovered(do) }); err != nil {
+	if err := failpoint.Write(func() error { return catchPanic(do) }); err != nil {
 		s.broken = s.writeError(err)
 		s.fail(s.broken)
 	}
@@ -230,7 +230,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 			return errExtensions
 		}
 	}
-	return s.change(func() error {
+	return s.withWriteLock(func() error {
 		for len(logs) > 0 {
 			n := 0
 			bytes := 0
@@ -252,7 +252,7 @@ func (s *Store) append(logs []*raft.Log) error {
 	batch := s.db.NewBatch()
 	defer func() { _ = batch.Close() }()
 	for _, l := range logs {
-		op := batch.SetDeferred(1+indexBytes, headBytes+len(l.Data))
+		op := batch.SetDeferred(1+indexBytes, headerBytes+len(l.Data))
 		putEntry(op.Key, op.Value, l)
 		if err := op.Finish(); err != nil {
 			return err
@@ -274,7 +274,7 @@ func (s *Store) append(logs []*raft.Log) error {
 
 // TestWrite makes a write that changes nothing, and waits until it is on disk. It takes as long as storing an entry would.
 func (s *Store) TestWrite() error {
-	return s.change(func() error { return s.db.LogData(nil, pebble.Sync) })
+	return s.withWriteLock(func() error { return s.db.LogData(nil, pebble.Sync) })
 }
 
 // GetLog implements raft.LogStore. A damaged entry stops the node, because Raft would otherwise retry endlessly or panic.
@@ -301,7 +301,7 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (s *Store) DeleteRange(from, to uint64) error {
-	return s.change(func() error {
+	return s.withWriteLock(func() error {
 		if last := s.last.Load(); from <= last && last <= to {
 			_, left, err := bounds(s.db, entryKey(0), entryKey(from))
 			if err == nil {

@@ -214,7 +214,7 @@ func TestMarkFollows(t *testing.T) {
 
 func FuzzReadEntry(f *testing.F) {
 	key := make([]byte, 1+indexBytes)
-	value := make([]byte, headBytes+3)
+	value := make([]byte, headerBytes+3)
 	putEntry(key, value, &raft.Log{Index: 7, Term: 2, Data: []byte("abc")})
 	f.Add(key, value)
 	f.Add([]byte("e"), []byte{})

@@ -19,7 +19,7 @@ func (s *Store) SetVote(term uint64, candidate []byte) error {
 }
 
 func (s *Store) setValues(values map[string][]byte) error {
-	return s.change(func() error {
+	return s.withWriteLock(func() error {
 		batch := s.db.NewBatch()
 		defer batch.Close()
 		m := s.marker.mark

@@ -39,7 +39,7 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	var err error
 	k.mark, err = readMark(path)
 	if err == nil {
-		err = walk(path, log, k.entry, k.value)
+		err = walkStore(path, log, k.entry, k.value)
 	}
 	if err == nil {
 		err = k.check()
@@ -52,7 +52,7 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 
 // Read passes each log entry of a stopped node to the callback, in order. The callback may keep the entries.
 func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
-	return walk(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
+	return walkStore(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
 		l := &raft.Log{}
 		if err := readEntry(key, value, l); err != nil {
 			return err
@@ -61,15 +61,15 @@ func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	}, func([]byte, []byte) error { return nil })
 }
 
-// walk reads the store in a folder. It passes each log entry to the first callback, and each named value (such as the current
+// walkStore reads the store in a folder. It passes each log entry to the first callback, and each named value (such as the current
 // term) to the second. Neither callback may keep its arguments.
-func walk(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
+func walkStore(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
 	var failed firstError
 	db, err := openStore(path, true, log, failed.fail)
 	if err != nil {
 		return err
 	}
-	err = recovered(func() error {
+	err = catchPanic(func() error {
 		it, err := db.NewIter(nil)
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func walk(path string, log *slog.Logger, entry, value func(key, value []byte) er
 		}
 		return errors.Join(err, it.Error(), it.Close())
 	})
-	closed := recovered(db.Close)
+	closed := catchPanic(db.Close)
 	return AsDamaged(errors.Join(err, failed.failure(), closed))
 }
 
@@ -96,8 +96,8 @@ type verifier struct {
 	found Found
 	mark  mark
 
-	// run is the index of the first entry after the last gap in the log, or of the very first entry if there is no gap.
-	run uint64
+	// contiguousFrom is the index of the first entry after the last gap in the log, or of the very first entry if there is no gap.
+	contiguousFrom uint64
 	// markTerm is the term that the log has at index mark.last, the high-water mark from the MARK file. It is 0 if the log has
 	// no such entry.
 	markTerm uint64
@@ -118,7 +118,7 @@ func (k *verifier) entry(key, value []byte) error {
 	}
 	f := &k.found
 	if f.Entries == 0 || l.Index != f.Last+1 {
-		k.run = l.Index
+		k.contiguousFrom = l.Index
 	} else if l.Term < f.LastTerm {
 		return fmt.Errorf("%w: log entry %d has term %d, the one before has term %d", ErrDamaged, l.Index, l.Term, f.LastTerm)
 	}
@@ -171,8 +171,8 @@ func (k *verifier) check() error {
 	switch {
 	case k.owner != "" && k.owner != want.NodeID:
 		return fmt.Errorf("%w: it belongs to node %s, this node is %s", ErrDamaged, k.owner, want.NodeID)
-	case f.Last > want.SnapshotIndex && k.run > want.SnapshotIndex+1:
-		return fmt.Errorf("%w: entries %d to %d are missing", ErrDamaged, want.SnapshotIndex+1, k.run-1)
+	case f.Last > want.SnapshotIndex && k.contiguousFrom > want.SnapshotIndex+1:
+		return fmt.Errorf("%w: entries %d to %d are missing", ErrDamaged, want.SnapshotIndex+1, k.contiguousFrom-1)
 	case lost:
 		return fmt.Errorf("%w: it ends with entry %d of term %d, but entry %d of term %d was written",
 			ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)

@@ -40,8 +40,8 @@ func (q *Quota) Take(name string, amount int64) (release func(), ok bool) {
 type Slots struct {
 	size int
 
-	mu   sync.Mutex
-	each map[string]*semaphore
+	mu    sync.Mutex
+	byKey map[string]*semaphore
 }
 
 type semaphore struct {
@@ -50,7 +50,7 @@ type semaphore struct {
 }
 
 // NewSlots creates a set of semaphores with size slots each.
-func NewSlots(size int) *Slots { return &Slots{size: size, each: make(map[string]*semaphore)} }
+func NewSlots(size int) *Slots { return &Slots{size: size, byKey: make(map[string]*semaphore)} }
 
 // Enter waits for a free slot in the named semaphore. It returns the context's error if the context ends first. After a
 // success, the caller must call leave exactly once.
@@ -71,10 +71,10 @@ func (s *Slots) Enter(ctx context.Context, name string) (leave func(), err error
 func (s *Slots) use(name string) *semaphore {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own := s.each[name]
+	own := s.byKey[name]
 	if own == nil {
 		own = &semaphore{slots: make(chan struct{}, s.size)}
-		s.each[name] = own
+		s.byKey[name] = own
 	}
 	own.users++
 	return own
@@ -85,6 +85,6 @@ func (s *Slots) drop(name string, own *semaphore) {
 	defer s.mu.Unlock()
 	own.users--
 	if own.users == 0 {
-		delete(s.each, name)
+		delete(s.byKey, name)
 	}
 }

@@ -36,7 +36,7 @@ func TestSlotsOfOneNameAreItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	other()
 	leave()
-	require.Empty(t, s.each)
+	require.Empty(t, s.byKey)
 }
 
 func TestPodsAreLimitedAloneAndTogether(t *testing.T) {

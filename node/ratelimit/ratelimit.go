@@ -17,37 +17,37 @@ type Buckets struct {
 	rate  rate.Limit
 	burst int
 
-	mu   sync.Mutex
-	each map[string]*rate.Limiter
+	mu    sync.Mutex
+	byKey map[string]*rate.Limiter
 }
 
 // New creates a set of buckets. Each bucket holds up to burst tokens, and gains perSecond tokens per second.
 func New(perSecond float64, burst int) *Buckets {
-	return &Buckets{rate: rate.Limit(perSecond), burst: burst, each: make(map[string]*rate.Limiter)}
+	return &Buckets{rate: rate.Limit(perSecond), burst: burst, byKey: make(map[string]*rate.Limiter)}
 }
 
 // Take removes a token from the named bucket and returns 0. If the bucket is empty, it returns how long to wait for a token.
 func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l := b.each[name]
+	l := b.byKey[name]
 	if l == nil {
 		b.evictOne(now)
 		l = rate.NewLimiter(b.rate, b.burst)
-		b.each[name] = l
+		b.byKey[name] = l
 	}
 	if l.AllowN(now, 1) {
 		return 0
 	}
-	return refill(l, now)
+	return timeUntilToken(l, now)
 }
 
 // Empty returns how long to wait for a token, or 0 if there is one. It does not take the token.
 func (b *Buckets) Empty(name string, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if l := b.each[name]; l != nil {
-		return refill(l, now)
+	if l := b.byKey[name]; l != nil {
+		return timeUntilToken(l, now)
 	}
 	return 0
 }
@@ -56,38 +56,38 @@ func (b *Buckets) Empty(name string, now time.Time) time.Duration {
 func (b *Buckets) Used(name string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l := b.each[name]
+	l := b.byKey[name]
 	return l != nil && l.TokensAt(now) < float64(b.burst)
 }
 
 // evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new bucket also starts full, so
 // nothing is lost. It examines only a few buckets, because it runs when the node is under load.
 func (b *Buckets) evictOne(now time.Time) {
-	if len(b.each) < maxBuckets {
+	if len(b.byKey) < maxBuckets {
 		return
 	}
 	const maxExamined = 16
 	n := 0
 	last := ""
-	for name, l := range b.each { // The order is random.
+	for name, l := range b.byKey { // The order is random.
 		n++
 		last = name
 		if n == maxExamined || l.TokensAt(now) >= float64(b.burst) {
 			break
 		}
 	}
-	delete(b.each, last)
+	delete(b.byKey, last)
 }
 
 // Len returns the number of buckets.
 func (b *Buckets) Len() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.each)
+	return len(b.byKey)
 }
 
-// refill returns how long it takes until the limiter has a token, or 0 if it has one now.
-func refill(l *rate.Limiter, now time.Time) time.Duration {
+// timeUntilToken returns how long it takes until the limiter has a token, or 0 if it has one now.
+func timeUntilToken(l *rate.Limiter, now time.Time) time.Duration {
 	missing := 1 - l.TokensAt(now)
 	if missing <= 0 {
 		return 0

@@ -34,11 +34,11 @@ type Dialer struct {
 	dialer net.Dialer
 
 	mu    sync.Mutex
-	hosts map[string]*host
+	hosts map[string]*hostState
 }
 
-// host is what a [Dialer] knows about one name. The dialer's mutex guards it.
-type host struct {
+// hostState is what a [Dialer] knows about one name. The dialer's mutex guards it.
+type hostState struct {
 	// addresses is the last answer of DNS. reached is the address of the last connection.
 	addresses []netip.Addr
 	reached   netip.Addr
@@ -54,7 +54,7 @@ type lookup struct {
 }
 
 // New returns a dialer with the settings of d.
-func New(d net.Dialer) *Dialer { return &Dialer{dialer: d, hosts: make(map[string]*host)} }
+func New(d net.Dialer) *Dialer { return &Dialer{dialer: d, hosts: make(map[string]*hostState)} }
 
 // DialContext connects to address. If DNS does not answer, it uses the host's last known IP addresses. It does not fall back to
 // them if DNS answers that the host does not exist.
@@ -111,7 +111,7 @@ func (d *Dialer) addressesOf(ctx context.Context, name string) ([]netip.Addr, er
 func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	h := cmp.Or(d.hosts[name], &host{})
+	h := cmp.Or(d.hosts[name], &hostState{})
 	d.hosts[name] = h
 	if h.running == nil {
 		h.running = &lookup{began: time.Now(), done: make(chan struct{})}
@@ -124,7 +124,7 @@ func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.
 }
 
 // resolve queries DNS. Only an answer changes the host's addresses, and so does the answer that there are none.
-func (d *Dialer) resolve(name string, h *host) {
+func (d *Dialer) resolve(name string, h *hostState) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	found, err := d.dialer.Resolver.LookupNetIP(ctx, "ip", name)

@@ -49,12 +49,12 @@ func (f *Files) Changed() bool {
 			return false
 		}
 		is, _ := os.Stat(path)
-		changed = changed || !same(was, is)
+		changed = changed || !sameFileInfo(was, is)
 	}
 	return changed && len(f.seen) > 0
 }
 
-func same(a, b fs.FileInfo) bool {
+func sameFileInfo(a, b fs.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == b
 	}

@@ -31,15 +31,15 @@ func NewTransport(what string, log *slog.Logger, build func(*Files) (Transport, 
 	if err != nil {
 		return nil, err
 	}
-	return replaceable{value}, nil
+	return reloadingTransport{value}, nil
 }
 
-type replaceable struct{ value *Value[Transport] }
+type reloadingTransport struct{ value *Value[Transport] }
 
 // RoundTrip implements http.RoundTripper.
-func (t replaceable) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t reloadingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.value.Current().RoundTrip(r)
 }
 
 // CloseIdleConnections implements Transport.
-func (t replaceable) CloseIdleConnections() { t.value.Current().CloseIdleConnections() }
+func (t reloadingTransport) CloseIdleConnections() { t.value.Current().CloseIdleConnections() }

@@ -44,9 +44,9 @@ func newAEAD(key []byte) (cipher.AEAD, error) {
 	return aead, nil
 }
 
-// additional encodes the additional authenticated data that binds a ciphertext to its context. Each part is preceded by its
+// encodeAdditionalData encodes the additional authenticated data that binds a ciphertext to its context. Each part is preceded by its
 // length, so that different lists of parts never have the same encoding.
-func additional(parts ...string) []byte {
+func encodeAdditionalData(parts ...string) []byte {
 	var b []byte
 	for _, p := range parts {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(p))) //nolint:gosec // names are far below 4 GiB

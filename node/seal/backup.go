@@ -13,19 +13,19 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// deriveBackups derives a secret from the root key (HKDF-SHA256, RFC 5869). That secret authenticates backups. The keyring
+// deriveBackupSecret derives a secret from the root key (HKDF-SHA256, RFC 5869). That secret authenticates backups. The keyring
 // keeps the derived secret, because the root key is cleared as soon as the keyring has been opened or changed.
-func (r *openedKeyring) deriveBackups() error {
+func (r *openedKeyring) deriveBackupSecret() error {
 	secret, err := hkdf.Key(sha256.New, r.root, []byte(r.clusterID), "keysteward backups 1", KeySize)
 	if err != nil {
 		return fmt.Errorf("derive the key of backups: %w", err)
 	}
-	r.backups = takeSecret(secret)
+	r.backupSecret = takeSecret(secret)
 	return nil
 }
 
 func (k *Keyring) backupKey(fileID string) (key backup.Key, err error) {
-	err = k.backups.use(func(secret []byte) error {
+	err = k.backupSecret.use(func(secret []byte) error {
 		key, err = backup.NewKey(secret, k.clusterID, fileID)
 		return err
 	})

@@ -42,22 +42,22 @@ var (
 // changeTries is how many times a change of the keyring is attempted if it keeps conflicting with concurrent changes.
 const changeTries = 4
 
-// change opens the keyring, modifies it with the callback edit, and proposes the result. The callback returns the name of the
+// changeKeyring opens the keyring, modifies it with the callback edit, and proposes the result. The callback returns the name of the
 // affected key-encryption key for the audit record. If the state machine refuses the result as outdated, change starts again,
 // so edit can be called several times.
-func (s *Sealer) change(
+func (s *Sealer) changeKeyring(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
 ) error {
 	for tried := 1; ; tried++ {
-		err := s.changeOnce(ctx, p, requester, kind, edit)
+		err := s.changeKeyringOnce(ctx, p, requester, kind, edit)
 		if !errors.Is(err, fsm.Refused(fsm.StaleKeyring)) || tried == changeTries {
 			return err
 		}
 	}
 }
 
-func (s *Sealer) changeOnce(
+func (s *Sealer) changeKeyringOnce(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
 ) error {
@@ -84,7 +84,7 @@ func (s *Sealer) changeOnce(
 	// of this node's keys can open the changed keyring. Otherwise the node must become sealed, as any other member would.
 	if s.canOpen(r.rec) {
 		s.mu.Lock()
-		s.prepared = &prepared{record: record, ring: &r.Keyring}
+		s.prepared = &preparedKeyring{record: record, ring: &r.Keyring}
 		s.mu.Unlock()
 	}
 	_, err = p.Propose(ctx, &fsmpb.Command{
@@ -101,7 +101,7 @@ func (s *Sealer) changeOnce(
 }
 
 // canOpen reports whether one of this node's key-encryption keys can open the keyring in rec.
-func (s *Sealer) canOpen(rec record) bool {
+func (s *Sealer) canOpen(rec keyringRecord) bool {
 	return slices.ContainsFunc(s.Identities(), func(i Identity) bool {
 		_, ok := rec.Wraps[i.ID]
 		return ok
@@ -110,7 +110,7 @@ func (s *Sealer) canOpen(rec record) bool {
 
 // Rotate creates a new data key for all new secrets. The controller re-encrypts the existing secrets in the background.
 func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) error {
-	return s.change(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE, func(_ *fsm.View, r *openedKeyring) (string, error) {
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE, func(_ *fsm.View, r *openedKeyring) (string, error) {
 		r.rotate()
 		return "", nil
 	})
@@ -127,8 +127,8 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 	if err == nil && rec.Wraps[id].Root != nil && !slices.Contains(p.View().RemovedKEKs(), id) {
 		return nil
 	}
-	return s.change(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ADD, func(view *fsm.View, r *openedKeyring) (string, error) {
-		to, err := s.find(view, id)
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ADD, func(view *fsm.View, r *openedKeyring) (string, error) {
+		to, err := s.findIdentity(view, id)
 		if err != nil {
 			return "", err
 		}
@@ -140,8 +140,8 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 	})
 }
 
-// find returns the identity with this ID among this node's keys and the keys that members have announced.
-func (s *Sealer) find(view *fsm.View, id string) (Identity, error) {
+// findIdentity returns the identity with this ID among this node's keys and the keys that members have announced.
+func (s *Sealer) findIdentity(view *fsm.View, id string) (Identity, error) {
 	for _, identity := range s.Identities() {
 		if identity.ID == id {
 			return identity, nil
@@ -163,7 +163,7 @@ func (s *Sealer) find(view *fsm.View, id string) (Identity, error) {
 // The last key cannot be removed ([ErrLastKey]). Without force, every member must keep a key that opens the keyring
 // ([ErrLockedOut]).
 func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
-	return s.change(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE, func(view *fsm.View, r *openedKeyring) (string, error) {
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE, func(view *fsm.View, r *openedKeyring) (string, error) {
 		if err := checkRemoval(view, r.rec, id, force); err != nil {
 			return "", err
 		}
@@ -175,7 +175,7 @@ func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id
 	})
 }
 
-func checkRemoval(view *fsm.View, rec record, id string, force bool) error {
+func checkRemoval(view *fsm.View, rec keyringRecord, id string, force bool) error {
 	switch _, wraps := rec.Wraps[id]; {
 	case !wraps && slices.Contains(view.RemovedKEKs(), id):
 		return nil // The key was added after the restored backup was made, so it has wrapped the same root key.
@@ -186,8 +186,8 @@ func checkRemoval(view *fsm.View, rec record, id string, force bool) error {
 	}
 	rec.Wraps = maps.Clone(rec.Wraps)
 	delete(rec.Wraps, id)
-	if stranded := lockedOutMembers(view, rec); len(stranded) > 0 && !force {
-		return fmt.Errorf("%w: %v", ErrLockedOut, stranded)
+	if lockedOut := lockedOutMembers(view, rec); len(lockedOut) > 0 && !force {
+		return fmt.Errorf("%w: %v", ErrLockedOut, lockedOut)
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func Removed(view *fsm.View) []string {
 }
 
 // lockedOutMembers returns the IDs of the members that have no key-encryption key that can open the keyring in rec.
-func lockedOutMembers(view *fsm.View, rec record) []string {
+func lockedOutMembers(view *fsm.View, rec keyringRecord) []string {
 	var names []string
 	for m := range view.Members() {
 		opens := slices.ContainsFunc(m.GetKeys(), func(k *fsmpb.KeyEncryptionKey) bool {
@@ -247,7 +247,7 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 		if err != nil {
 			continue
 		}
-		r, err := openBy(ctx, view.Meta().GetClusterId(), rec, kek)
+		r, err := openWithKEK(ctx, view.Meta().GetClusterId(), rec, kek)
 		results[i].Err = err
 		if err == nil {
 			r.zero()

@@ -32,7 +32,9 @@ func kindsWithoutTPM(t testing.TB) map[string]usableKey {
 }
 
 // bound returns the additional authenticated data of a wrapped root key.
-func additionalData(clusterID, id string) []byte { return additional("root-key", clusterID, id) }
+func additionalData(clusterID, id string) []byte {
+	return encodeAdditionalData("root-key", clusterID, id)
+}
 
 func TestContractOfKindsWithoutTPM(t *testing.T) {
 	t.Parallel()
@@ -115,14 +117,14 @@ func requireEndsWithContext(t *testing.T, kek KEK, kind string, wrapped []byte) 
 	if kind == "file" {
 		return // a file is read immediately
 	}
-	over, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := kek.Identify(over, testCluster)
+	_, err := kek.Identify(canceled, testCluster)
 	require.ErrorIs(t, err, ErrKEK)
 	require.ErrorIs(t, err, context.Canceled)
-	_, err = kek.Wrap(over, testCluster, make([]byte, KeySize), nil)
+	_, err = kek.Wrap(canceled, testCluster, make([]byte, KeySize), nil)
 	require.ErrorIs(t, err, context.Canceled)
-	_, err = kek.Unwrap(over, testCluster, wrapped, nil)
+	_, err = kek.Unwrap(canceled, testCluster, wrapped, nil)
 	require.ErrorIs(t, err, ErrKEK)
 	require.ErrorIs(t, err, context.Canceled)
 }

@@ -40,9 +40,9 @@ func CloudKeyID(project, cloud string, generation uint64) string {
 }
 
 const (
-	resealBatch = 256
-	checkPause  = 10 * time.Second
-	errorPause  = time.Second
+	reencryptBatch = 256
+	checkPause     = 10 * time.Second
+	errorPause     = time.Second
 )
 
 // controllerRequester returns the requester that appears in the audit records of the controller's own changes.
@@ -146,7 +146,7 @@ func (s *Sealer) hasOldVersions(view *fsm.View) bool {
 	return false
 }
 
-// reencrypt re-encrypts up to resealBatch secrets that still use older data keys.
+// reencrypt re-encrypts up to reencryptBatch secrets that still use older data keys.
 func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 	view := p.View()
 	ring, err := s.Keyring(view)
@@ -167,7 +167,7 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		c.Records = append(c.Records, r)
 	}
 	for k := range view.EncryptedBelow(current) {
-		if len(c.GetRecords()) == resealBatch {
+		if len(c.GetRecords()) == reencryptBatch {
 			break
 		}
 		r, err := ring.reencrypt(KindKey, hex.EncodeToString(k.GetPubkey()), k.GetSealed())
@@ -178,7 +178,7 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		c.Records = append(c.Records, r)
 	}
 	for o := range view.ObjectsEncryptedBelow(current) {
-		if len(c.GetRecords()) == resealBatch {
+		if len(c.GetRecords()) == reencryptBatch {
 			break
 		}
 		r, err := ring.reencryptObject(o)
@@ -249,7 +249,7 @@ func (k *Keyring) reencrypt(kind, id string, sealed []byte) (*fsmpb.Resealed, er
 
 // prune deletes data keys that are no longer in use.
 func (s *Sealer) prune(ctx context.Context, p Proposer) error {
-	return s.change(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_PRUNE, func(_ *fsm.View, r *openedKeyring) (string, error) {
+	return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_PRUNE, func(_ *fsm.View, r *openedKeyring) (string, error) {
 		r.prune(r.current)
 		return "", nil
 	})
@@ -260,7 +260,7 @@ func (s *Sealer) rewrap(ctx context.Context, p Proposer) error {
 	for _, wrapping := range Wrapping(p.View()) {
 		for _, now := range s.Identities() {
 			if now.ID == wrapping.ID && now.Version != wrapping.Version {
-				return s.change(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_REWRAP, func(_ *fsm.View, r *openedKeyring) (string, error) {
+				return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_REWRAP, func(_ *fsm.View, r *openedKeyring) (string, error) {
 					return now.ID, r.wrapEither(ctx, now, s.keks)
 				})
 			}

@@ -25,7 +25,7 @@ func newFile(path string) (KEK, error) {
 }
 
 func (f fileKEK) load(ctx context.Context) ([]byte, error) {
-	text, err := readInTime(ctx, f.path, readSecret)
+	text, err := readWithTimeout(ctx, f.path, readSecret)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	opening := 0
+	usable := 0
 	waiting := []string{}
 	failing := []string{}
 	for i, identity := range s.identities {
@@ -28,20 +28,20 @@ func (s *Sealer) Check(view *fsm.View) node.Check {
 		case s.unavailable[i] != nil:
 			failing = append(failing, s.unavailable[i].Error())
 		case wraps[identity.ID]:
-			opening++
+			usable++
 		case identity.ID != "":
 			waiting = append(waiting, identity.ID)
 		}
 	}
 	c := node.Check{Name: "key-encryption-keys", OK: len(failing) == 0}
-	c.Detail = fmt.Sprintf("%d of %d can decrypt the secrets", opening, len(s.identities))
+	c.Detail = fmt.Sprintf("%d of %d can decrypt the secrets", usable, len(s.identities))
 	if len(failing) > 0 {
 		c.Detail += "; unavailable: " + strings.Join(failing, "; ")
 	}
 	if len(waiting) > 0 {
 		c.Detail += "; not added yet: " + strings.Join(waiting, ", ")
 	}
-	if opening == 0 && len(wraps) > 0 {
+	if usable == 0 && len(wraps) > 0 {
 		c.OK = false
 		c.Detail += "; this node would be sealed after a restart"
 	}
@@ -81,7 +81,7 @@ func (s *Sealer) logUnavailable(ctx context.Context, sealed error, before string
 		return before
 	}
 	s.mu.Lock()
-	err := joined(s.unavailable)
+	err := joinOnOneLine(s.unavailable)
 	s.mu.Unlock()
 	now := ""
 	if err != nil {

@@ -47,8 +47,8 @@ func (i Identity) Kind() string {
 // ErrKEK says that a key-encryption key is missing, unreadable or invalid.
 var ErrKEK = errors.New("key-encryption key")
 
-// joined combines the non-nil errors into one. Unlike errors.Join, it keeps the text on one line for the log.
-func joined(failures []error) (all error) {
+// joinOnOneLine combines the non-nil errors into one. Unlike errors.Join, it keeps the text on one line for the log.
+func joinOnOneLine(failures []error) (all error) {
 	for _, err := range failures {
 		switch {
 		case all == nil:

@@ -17,15 +17,15 @@ type Keyring struct {
 	clusterID string
 	current   uint32
 	keys      dataKeys
-	// backups is a secret derived from the root key. The keys for backups and for browser sessions are derived from it in turn.
-	backups *secretBytes
+	// backupSecret is a secret derived from the root key. The keys for backups and for browser sessions are derived from it in turn.
+	backupSecret *secretBytes
 }
 
 // Seal encrypts a record with the current data key.
 func (k *Keyring) Seal(kind, id string, plaintext []byte) ([]byte, error) {
 	sealed := binary.BigEndian.AppendUint32(nil, k.current)
 	err := k.keys[k.current].use(func(key []byte) error {
-		ciphertext, err := encrypt(key, plaintext, additional("record", k.clusterID, kind, id))
+		ciphertext, err := encrypt(key, plaintext, encodeAdditionalData("record", k.clusterID, kind, id))
 		sealed = append(sealed, ciphertext...)
 		return err
 	})
@@ -48,7 +48,7 @@ func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	}
 	var plaintext []byte
 	err := key.use(func(key []byte) (err error) {
-		plaintext, err = decrypt(key, sealed[versionBytes:], additional("record", k.clusterID, kind, id))
+		plaintext, err = decrypt(key, sealed[versionBytes:], encodeAdditionalData("record", k.clusterID, kind, id))
 		return err
 	})
 	if err != nil {
@@ -57,9 +57,9 @@ func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	return plaintext, nil
 }
 
-// opensAll reports whether the keyring has every data key that a secret in the state uses. A keyring from another point in
+// hasAllDataKeys reports whether the keyring has every data key that a secret in the state uses. A keyring from another point in
 // the log may lack some, for example while a node replays its log.
-func (k *Keyring) opensAll(state *fsmpb.SealState) bool {
+func (k *Keyring) hasAllDataKeys(state *fsmpb.SealState) bool {
 	for _, t := range state.GetVersions() {
 		if _, ok := k.keys[t.GetVersion()]; !ok && t.GetRecords() > 0 {
 			return false

@@ -94,7 +94,7 @@ func TestKeyringsThatDoNotOpen(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
 	_, encoded := ringOf(t, kek, testCluster)
-	spoilt := func(spoil func(*record)) []byte {
+	spoilt := func(spoil func(*keyringRecord)) []byte {
 		r, err := decodeRecord(encoded)
 		require.NoError(t, err)
 		spoil(&r)
@@ -114,13 +114,13 @@ func TestKeyringsThatDoNotOpen(t *testing.T) {
 		"no file":             {fileKEK{path: "/does/not/exist"}, encoded, ErrKEK},
 		"no record":           {kek, nil, ErrOpen},
 		"no JSON":             {kek, []byte("{"), ErrOpen},
-		"newer":               {kek, spoilt(func(r *record) { r.Version++ }), ErrOpen},
-		"public part altered": {kek, spoilt(func(r *record) { r.Wraps[id] = wrap{Root: r.Wraps[id].Root, Public: []byte("mine")} }), ErrOpen},
-		"wrap added":          {kek, spoilt(func(r *record) { r.Wraps["tpm:00"] = wrap{Root: []byte("x"), Public: []byte("mine")} }), ErrOpen},
-		"wrap altered":        {kek, spoilt(func(r *record) { r.Wraps[id].Root[0]++ }), ErrOpen},
-		"wrap missing":        {kek, spoilt(func(r *record) { r.Wraps = nil }), ErrNotWrapped},
-		"data keys cut":       {kek, spoilt(func(r *record) { r.Keys = r.Keys[:20] }), ErrOpen},
-		"data keys moved":     {kek, spoilt(func(r *record) { r.Keys = r.Wraps[id].Root }), ErrOpen},
+		"newer":               {kek, spoilt(func(r *keyringRecord) { r.Version++ }), ErrOpen},
+		"public part altered": {kek, spoilt(func(r *keyringRecord) { r.Wraps[id] = wrappedRootKey{Root: r.Wraps[id].Root, Public: []byte("mine")} }), ErrOpen},
+		"wrap added":          {kek, spoilt(func(r *keyringRecord) { r.Wraps["tpm:00"] = wrappedRootKey{Root: []byte("x"), Public: []byte("mine")} }), ErrOpen},
+		"wrap altered":        {kek, spoilt(func(r *keyringRecord) { r.Wraps[id].Root[0]++ }), ErrOpen},
+		"wrap missing":        {kek, spoilt(func(r *keyringRecord) { r.Wraps = nil }), ErrNotWrapped},
+		"data keys cut":       {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Keys[:20] }), ErrOpen},
+		"data keys moved":     {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Wraps[id].Root }), ErrOpen},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -141,7 +141,7 @@ func TestTerms(t *testing.T) {
 	next := fixedKey(1)
 	r := &openedKeyring{
 		Keyring: Keyring{clusterID: testCluster, current: 2, keys: dataKeys{1: old.keys[1], 2: next}}, root: newRoot(),
-		rec: record{Wraps: map[string]wrap{}},
+		rec: keyringRecord{Wraps: map[string]wrappedRootKey{}},
 	}
 	require.NoError(t, r.wrapBy(t.Context(), kek))
 	encoded, err := r.encode()

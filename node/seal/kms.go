@@ -63,11 +63,11 @@ func newKMS(rest string) (KEK, error) {
 // id derives the key ID from the configured name. The plugin's own key ID is unsuitable, because it changes with every
 // rotation and can differ between regions.
 func (k kmsKEK) id() string {
-	sum := sha256.Sum256(additional("keysteward kms key-encryption key ID", k.name))
+	sum := sha256.Sum256(encodeAdditionalData("keysteward kms key-encryption key ID", k.name))
 	return "kms:" + hex.EncodeToString(sum[:8])
 }
 
-func (k kmsKEK) fault(err error) error {
+func (k kmsKEK) wrapError(err error) error {
 	return fmt.Errorf("%w %s: %w", ErrKEK, k.socket, err)
 }
 
@@ -85,7 +85,7 @@ func (k kmsKEK) Identify(ctx context.Context, _ string) (Identity, error) {
 		return err
 	})
 	if err != nil {
-		return Identity{}, k.fault(err)
+		return Identity{}, k.wrapError(err)
 	}
 	return Identity{ID: k.id(), Version: status.GetKeyId()}, nil
 }
@@ -96,7 +96,7 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	key := make([]byte, KeySize)
 	defer clear(key)
 	_, _ = rand.Read(key) // rand.Read never fails.
-	var box kmsEnvelope
+	var envelope kmsEnvelope
 	err := k.dial(func(client kmsClient) error {
 		if _, err := client.status(ctx); err != nil {
 			return err
@@ -105,33 +105,33 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 		if err != nil {
 			return err
 		}
-		box = kmsEnvelope{
+		envelope = kmsEnvelope{
 			Version: kmsEnvelopeVersion, Ciphertext: answer.GetCiphertext(), KeyID: answer.GetKeyId(), Annotations: answer.GetAnnotations(),
 		}
-		again, err := client.decrypt(ctx, box.request())
+		decrypted, err := client.decrypt(ctx, envelope.request())
 		if err != nil {
 			return fmt.Errorf("check encrypted key: %w", err)
 		}
-		defer clear(again)
-		if subtle.ConstantTimeCompare(key, again) != 1 {
+		defer clear(decrypted)
+		if subtle.ConstantTimeCompare(key, decrypted) != 1 {
 			return errKMSRoundTrip
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, k.fault(err)
+		return nil, k.wrapError(err)
 	}
-	box.Sealed, err = encrypt(key, plaintext, box.bind(additional))
+	envelope.Sealed, err = encrypt(key, plaintext, envelope.additionalData(additional))
 	if err != nil {
 		return nil, err
 	}
-	return box.encode()
+	return envelope.encode()
 }
 
 // Unwrap implements KEK. The error is [ErrOpen] if the wrapped key or the additional data is wrong. A refusal by the plugin
 // may be temporary and does not prove that, so its error wraps [ErrKEK] (the key-encryption key is unusable) instead.
 func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
-	box, err := decodeEnvelope(wrapped)
+	envelope, err := decodeEnvelope(wrapped)
 	if err != nil {
 		return nil, err
 	}
@@ -142,18 +142,18 @@ func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 		if err != nil {
 			return err
 		}
-		key, err = client.decrypt(ctx, box.request())
-		if errors.Is(err, errKMSRefused) && box.KeyID != status.GetKeyId() {
+		key, err = client.decrypt(ctx, envelope.request())
+		if errors.Is(err, errKMSRefused) && envelope.KeyID != status.GetKeyId() {
 			return fmt.Errorf("%w: version %s is needed, and the current one is %s: %w",
-				ErrKeyVersion, quote(box.KeyID), quote(status.GetKeyId()), err)
+				ErrKeyVersion, quote(envelope.KeyID), quote(status.GetKeyId()), err)
 		}
 		return err
 	})
 	if err != nil {
-		return nil, k.fault(err)
+		return nil, k.wrapError(err)
 	}
 	defer clear(key)
-	return decrypt(key, box.Sealed, box.bind(additional))
+	return decrypt(key, envelope.Sealed, envelope.additionalData(additional))
 }
 
 // kmsMaxResponse is the maximum size of a plugin's response in bytes.
@@ -306,12 +306,12 @@ func (e kmsEnvelope) request() *kmsapi.DecryptRequest {
 	return &kmsapi.DecryptRequest{Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString()}
 }
 
-// bind returns the additional authenticated data for Sealed: the caller's data plus all other fields of the envelope. So
+// additionalData returns the additional authenticated data for Sealed: the caller's data plus all other fields of the envelope. So
 // parts of two envelopes cannot be combined.
-func (e kmsEnvelope) bind(to []byte) []byte {
+func (e kmsEnvelope) additionalData(to []byte) []byte {
 	e.Sealed = nil
 	head, _ := json.Marshal(e) //nolint:errchkjson // bytes and strings; map keys are sorted
-	return additional("keysteward kms envelope", string(to), string(head))
+	return encodeAdditionalData("keysteward kms envelope", string(to), string(head))
 }
 
 func (e kmsEnvelope) encode() ([]byte, error) {

@@ -23,7 +23,7 @@ type openedKeyring struct {
 	Keyring
 
 	root []byte
-	rec  record
+	rec  keyringRecord
 }
 
 // zero clears the root key; the data keys stay in the keyring.
@@ -37,7 +37,7 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 	}
 	r := &openedKeyring{
 		Keyring: Keyring{clusterID: clusterID, current: 1, keys: dataKeys{1: newDataKey()}},
-		root:    newRoot(), rec: record{Wraps: make(map[string]wrap)},
+		root:    newRoot(), rec: keyringRecord{Wraps: make(map[string]wrappedRootKey)},
 	}
 	defer r.zero()
 	var failures []error
@@ -45,7 +45,7 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 		failures = append(failures, r.wrapBy(ctx, kek))
 	}
 	if len(r.rec.Wraps) == 0 {
-		return nil, fmt.Errorf("new keyring: %w", joined(failures))
+		return nil, fmt.Errorf("new keyring: %w", joinOnOneLine(failures))
 	}
 	return r.encode()
 }
@@ -68,7 +68,7 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	}
 	failures := []error{fmt.Errorf("%w: none configured", ErrNotWrapped)}
 	for i, kek := range keks {
-		r, err := openBy(ctx, clusterID, rec, kek)
+		r, err := openWithKEK(ctx, clusterID, rec, kek)
 		if err == nil {
 			return r, nil
 		}
@@ -77,17 +77,17 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 		}
 		failures = append(failures, err)
 	}
-	return nil, fmt.Errorf("open keyring: %w", joined(failures))
+	return nil, fmt.Errorf("open keyring: %w", joinOnOneLine(failures))
 }
 
 // spelling picks the byte encoding of a passphrase that this keyring was written with, and returns the key-encryption key for
 // it. The same passphrase can be encoded in several ways, and each gives a different key ID (see spelledAs). A key that is
 // still in the keyring is preferred to one that was removed from it. If kek is not a passphrase, it is returned unchanged.
-func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
+func (r keyringRecord) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
 
-func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*openedKeyring, error) {
+func openWithKEK(ctx context.Context, clusterID string, rec keyringRecord, kek KEK) (*openedKeyring, error) {
 	kek = rec.spelling(ctx, kek, clusterID)
 	identity, err := kek.Identify(ctx, clusterID)
 	if err != nil {
@@ -98,7 +98,7 @@ func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*opened
 		return nil, fmt.Errorf("%w: this node has %s, the keyring needs %s",
 			ErrNotWrapped, identity.ID, strings.Join(slices.Sorted(maps.Keys(rec.Wraps)), " or "))
 	}
-	root, err := kek.Unwrap(ctx, clusterID, wrapped.Root, additional("root-key", clusterID, identity.ID))
+	root, err := kek.Unwrap(ctx, clusterID, wrapped.Root, encodeAdditionalData("root-key", clusterID, identity.ID))
 	if err != nil {
 		return nil, fmt.Errorf("unwrap root key by %s: %w", identity.ID, err)
 	}
@@ -114,7 +114,7 @@ func openBy(ctx context.Context, clusterID string, rec record, kek KEK) (*opened
 		return nil, err
 	}
 	r := &openedKeyring{Keyring: Keyring{clusterID: clusterID, current: current, keys: keys}, root: root, rec: rec}
-	if err := r.deriveBackups(); err != nil {
+	if err := r.deriveBackupSecret(); err != nil {
 		r.zero()
 		return nil, err
 	}
@@ -142,21 +142,21 @@ func (r *openedKeyring) wrapBy(ctx context.Context, kek KEK) error {
 	if err != nil {
 		return err
 	}
-	root, err := kek.Wrap(ctx, r.clusterID, r.root, additional("root-key", r.clusterID, identity.ID))
+	root, err := kek.Wrap(ctx, r.clusterID, r.root, encodeAdditionalData("root-key", r.clusterID, identity.ID))
 	if err != nil {
 		return fmt.Errorf("wrap root key by %s: %w", identity.ID, err)
 	}
-	r.rec.Wraps[identity.ID] = wrap{Root: root, Public: identity.Public, Version: identity.Version}
+	r.rec.Wraps[identity.ID] = wrappedRootKey{Root: root, Public: identity.Public, Version: identity.Version}
 	return nil
 }
 
 // wrapFor wraps the root key with the public part of a key-encryption key.
 func (r *openedKeyring) wrapFor(to Identity) error {
-	root, err := WrapFor(to, r.root, additional("root-key", r.clusterID, to.ID))
+	root, err := WrapFor(to, r.root, encodeAdditionalData("root-key", r.clusterID, to.ID))
 	if err != nil {
 		return fmt.Errorf("wrap root key for %s: %w", to.ID, err)
 	}
-	r.rec.Wraps[to.ID] = wrap{Root: root, Public: to.Public, Version: to.Version}
+	r.rec.Wraps[to.ID] = wrappedRootKey{Root: root, Public: to.Public, Version: to.Version}
 	return nil
 }
 
@@ -177,7 +177,7 @@ func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK)
 			return r.wrapBy(ctx, kek)
 		}
 	}
-	return joined(failures)
+	return joinOnOneLine(failures)
 }
 
 // rotate adds a data key for all new secrets.
@@ -193,11 +193,11 @@ func (r *openedKeyring) rotate() {
 func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 	r.zero()
 	r.root = newRoot()
-	if err := r.deriveBackups(); err != nil {
+	if err := r.deriveBackupSecret(); err != nil {
 		return err
 	}
 	old := r.rec.Wraps
-	r.rec.Wraps = make(map[string]wrap, len(old))
+	r.rec.Wraps = make(map[string]wrappedRootKey, len(old))
 	for _, id := range slices.Sorted(maps.Keys(old)) {
 		if err := r.wrapEither(ctx, old[id].identity(id), keks); err != nil {
 			return err

@@ -67,7 +67,7 @@ func newPassphrase(path string) (KEK, error) {
 // The NFC form comes first. saved is the index of the spelling that the file itself contains. The caller clears the
 // spellings.
 func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int, err error) {
-	raw, err := readInTime(ctx, p.path, readSecret)
+	raw, err := readWithTimeout(ctx, p.path, readSecret)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -118,9 +118,9 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 	return kek
 }
 
-// with derives the key and its ID from the passphrase, and passes both to the callback. The derivation is cached until the
+// withDerivedKey derives the key and its ID from the passphrase, and passes both to the callback. The derivation is cached until the
 // passphrase or the cluster ID changes. The callback must not keep the key.
-func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
+func (p passphraseKEK) withDerivedKey(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
 	if clusterID == "" {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, errNoCluster)
 	}
@@ -156,10 +156,10 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 
 func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 	mac := hmac.New(sha256.New, d.pepper[:])
-	mac.Write(additional(clusterID))
+	mac.Write(encodeAdditionalData(clusterID))
 	mac.Write(phrase)
 	if fingerprint := [sha256.Size]byte(mac.Sum(nil)); d.wrap == nil || fingerprint != d.fingerprint {
-		salt := additional("keysteward passphrase",
+		salt := encodeAdditionalData("keysteward passphrase",
 			fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes), clusterID)
 		derived := argon2.IDKey(phrase, salt, argonPasses, argonMemory, argonLanes, KeySize)
 		defer clear(derived)
@@ -191,7 +191,7 @@ func (p passphraseKEK) Check(ctx context.Context) error {
 // Identify implements KEK. The ID is derived from the Argon2id output, so testing a guessed passphrase against the ID still
 // costs a full Argon2id run.
 func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity Identity, err error) {
-	err = p.with(ctx, clusterID, func(_ []byte, id string) error {
+	err = p.withDerivedKey(ctx, clusterID, func(_ []byte, id string) error {
 		identity.ID = id
 		return nil
 	})
@@ -200,7 +200,7 @@ func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity
 
 // Wrap implements KEK.
 func (p passphraseKEK) Wrap(ctx context.Context, clusterID string, plaintext, additional []byte) (wrapped []byte, err error) {
-	err = p.with(ctx, clusterID, func(key []byte, _ string) (err error) {
+	err = p.withDerivedKey(ctx, clusterID, func(key []byte, _ string) (err error) {
 		wrapped, err = encrypt(key, plaintext, additional)
 		return err
 	})
@@ -209,7 +209,7 @@ func (p passphraseKEK) Wrap(ctx context.Context, clusterID string, plaintext, ad
 
 // Unwrap implements KEK.
 func (p passphraseKEK) Unwrap(ctx context.Context, clusterID string, wrapped, additional []byte) (plaintext []byte, err error) {
-	err = p.with(ctx, clusterID, func(key []byte, _ string) (err error) {
+	err = p.withDerivedKey(ctx, clusterID, func(key []byte, _ string) (err error) {
 		plaintext, err = decrypt(key, wrapped, additional)
 		return err
 	})

@@ -11,11 +11,11 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// sealTries is how many times a command is attempted if the state machine keeps refusing it because its data key is
+// encryptTries is how many times a command is attempted if the state machine keeps refusing it because its data key is
 // outdated.
-const sealTries = 5
+const encryptTries = 5
 
-const sealPause = 100 * time.Millisecond
+const encryptRetryDelay = 100 * time.Millisecond
 
 // Opener returns the keyring for the secrets of a state; see [Sealer].
 type Opener interface {
@@ -46,12 +46,12 @@ func ProposeSealed(ctx context.Context, opener Opener, p Proposer, build func(*K
 		if !errors.Is(err, fsm.Refused(fsm.StaleSeal)) {
 			return value, err
 		}
-		if tried == sealTries {
+		if tried == encryptTries {
 			return nil, fmt.Errorf("%w: the keyring has changed and is being opened: %w", node.ErrSealed, err)
 		}
 		// Give the sealer time to open the changed keyring.
 		select {
-		case <-time.After(sealPause):
+		case <-time.After(encryptRetryDelay):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// record is the keyring as it is stored in the state.
-type record struct {
+// keyringRecord is the keyring as it is stored in the state.
+type keyringRecord struct {
 	Version int `json:"version"`
 	// Wraps maps the ID of each key-encryption key to the copy of the root key that it has encrypted.
-	Wraps map[string]wrap `json:"wraps"`
+	Wraps map[string]wrappedRootKey `json:"wraps"`
 	// Keys holds the data keys, encrypted with the root key.
 	Keys []byte `json:"keys"`
 	// Removed lists the IDs of removed key-encryption keys, newest last, so that a leaked key is not added again by mistake.
@@ -21,8 +21,8 @@ type record struct {
 
 const maxRemoved = 64
 
-// wrap is the root key, encrypted by one key-encryption key.
-type wrap struct {
+// wrappedRootKey is the root key, encrypted by one key-encryption key.
+type wrappedRootKey struct {
 	Root []byte `json:"root"`
 	// Public and Version are copied from the key's [Identity] when the root key is wrapped.
 	Public  []byte `json:"public,omitempty"`
@@ -30,18 +30,18 @@ type wrap struct {
 }
 
 // identity returns the identity that the key-encryption key had when the root key was wrapped.
-func (w wrap) identity(id string) Identity {
+func (w wrappedRootKey) identity(id string) Identity {
 	return Identity{ID: id, Public: w.Public, Version: w.Version}
 }
 
 // These are the format versions of the stored keyring. The first version lacks the fields wrap.Public, wrap.Version and
-// record.Removed.
+// keyringRecord.Removed.
 const (
 	firstKeyring   = 1
 	keyringVersion = 2
 )
 
-func encodeRecord(r record) ([]byte, error) {
+func encodeRecord(r keyringRecord) ([]byte, error) {
 	b, err := json.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("encode keyring: %w", err)
@@ -49,16 +49,16 @@ func encodeRecord(r record) ([]byte, error) {
 	return b, nil
 }
 
-func decodeRecord(b []byte) (record, error) {
+func decodeRecord(b []byte) (keyringRecord, error) {
 	var head struct {
 		Version int `json:"version"`
 	}
-	var r record
+	var r keyringRecord
 	err := json.Unmarshal(b, &head)
 	switch {
 	case err != nil:
 	case head.Version == firstKeyring:
-		r, err = decodeFirst(b)
+		r, err = decodeFirstVersion(b)
 	case head.Version == keyringVersion:
 		err = json.Unmarshal(b, &r)
 	default:
@@ -70,18 +70,18 @@ func decodeRecord(b []byte) (record, error) {
 	return r, nil
 }
 
-// decodeFirst reads a record of the first version.
-func decodeFirst(b []byte) (record, error) {
+// decodeFirstVersion reads a record of the first version.
+func decodeFirstVersion(b []byte) (keyringRecord, error) {
 	var old struct {
 		Wraps map[string][]byte `json:"wraps"`
 		Keys  []byte            `json:"keys"`
 	}
 	if err := json.Unmarshal(b, &old); err != nil {
-		return record{}, err
+		return keyringRecord{}, err
 	}
-	r := record{Version: firstKeyring, Wraps: make(map[string]wrap, len(old.Wraps)), Keys: old.Keys}
+	r := keyringRecord{Version: firstKeyring, Wraps: make(map[string]wrappedRootKey, len(old.Wraps)), Keys: old.Keys}
 	for id, root := range old.Wraps {
-		r.Wraps[id] = wrap{Root: root}
+		r.Wraps[id] = wrappedRootKey{Root: root}
 	}
 	return r, nil
 }
@@ -92,9 +92,9 @@ func decodeFirst(b []byte) (record, error) {
 //
 // Without this protection, an attacker who can write the record but lacks the root key could add their own public key. The
 // next root key would then be encrypted for the attacker too.
-func (r record) additionalData(clusterID string) []byte {
+func (r keyringRecord) additionalData(clusterID string) []byte {
 	if r.Version == firstKeyring {
-		return additional("data-keys", clusterID)
+		return encodeAdditionalData("data-keys", clusterID)
 	}
 	var parts []string
 	for _, id := range slices.Sorted(maps.Keys(r.Wraps)) {
@@ -102,6 +102,6 @@ func (r record) additionalData(clusterID string) []byte {
 	}
 	parts = append(parts, "removed")
 	parts = append(parts, r.Removed...)
-	sum := sha256.Sum256(additional(parts...))
-	return additional("data-keys", clusterID, string(sum[:]))
+	sum := sha256.Sum256(encodeAdditionalData(parts...))
+	return encodeAdditionalData("data-keys", clusterID, string(sum[:]))
 }

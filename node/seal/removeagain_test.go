@@ -81,7 +81,7 @@ func TestEveryFieldOfTheKeyringHasASafeSide(t *testing.T) {
 		"Wraps":   "the backup's, less the keys that were removed since",
 		"Removed": "both, through Removals.Since",
 	}
-	for field := range reflect.TypeFor[record]().Fields() {
+	for field := range reflect.TypeFor[keyringRecord]().Fields() {
 		require.Contains(t, sides, field.Name, "say here what a restore does with the field, and build that in removeagain.go")
 	}
 }

@@ -66,7 +66,7 @@ type Sealer struct {
 	checked  bool
 	// prepared is the last keyring that this node proposed, or nil. Once it is committed, it can be used without decrypting
 	// it.
-	prepared *prepared
+	prepared *preparedKeyring
 	// identities has one entry for each key in keks: its last known identity. An entry is empty if the key was never
 	// identified.
 	identities []Identity
@@ -74,8 +74,8 @@ type Sealer struct {
 	unavailable []error
 }
 
-// prepared is a changed keyring that this node has proposed, both encoded and decrypted.
-type prepared struct {
+// preparedKeyring is a changed keyring that this node has proposed, both encoded and decrypted.
+type preparedKeyring struct {
 	record []byte
 	ring   *Keyring
 }
@@ -148,7 +148,7 @@ func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	case s.failure != nil && bytes.Equal(record, s.tried):
 		return nil, fmt.Errorf("%w: %w", node.ErrSealed, s.failure)
 	case s.ring != nil && s.ring.clusterID == view.Meta().GetClusterId() && s.restores == view.Meta().GetRestore().GetNumber():
-		if !s.ring.opensAll(view.Meta().GetSeal()) {
+		if !s.ring.hasAllDataKeys(view.Meta().GetSeal()) {
 			return nil, errChanged
 		}
 		return s.ring, nil
@@ -211,7 +211,7 @@ func (s *Sealer) checkKeys(ctx context.Context) error {
 		}
 		failures = append(failures, err)
 	}
-	return joined(failures)
+	return joinOnOneLine(failures)
 }
 
 // Identities returns the last known identities of this node's key-encryption keys. It omits keys that were never available.

@@ -285,13 +285,13 @@ func TestKeyringOutlivesARestart(t *testing.T) {
 }
 
 // lead starts a cluster of one on the folder and waits until it has a keyring.
-func lead(t *testing.T, folder string, v *Sealer, duties ...node.Controller) *node.Node {
+func lead(t *testing.T, folder string, v *Sealer, controllers ...node.Controller) *node.Node {
 	t.Helper()
 	n := nodetest.Open(t, node.Config{DataDir: folder, Sealer: v, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	var running sync.WaitGroup
 	running.Go(func() { _ = v.Run(t.Context(), n.View) })
 	t.Cleanup(running.Wait)
-	n.Start(duties...)
+	n.Start(controllers...)
 	if !n.HasState() {
 		require.NoError(t, n.Bootstrap([]raft.Server{n.Server}))
 	}

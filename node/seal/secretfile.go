@@ -22,8 +22,8 @@ const (
 // block another thread. A lock is a channel of capacity 1, which is full during the read.
 var readLocks sync.Map
 
-// readInTime reads a file by running the callback in a goroutine. It gives up after fileTimeout, or when the context ends.
-func readInTime(ctx context.Context, path string, read func(path string) ([]byte, error)) ([]byte, error) {
+// readWithTimeout reads a file by running the callback in a goroutine. It gives up after fileTimeout, or when the context ends.
+func readWithTimeout(ctx context.Context, path string, read func(path string) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, fmt.Errorf("the file system did not answer within %v", fileTimeout))
 	defer cancel()
 	stored, _ := readLocks.LoadOrStore(path, make(chan struct{}, 1))

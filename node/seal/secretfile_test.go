@@ -24,7 +24,7 @@ func TestKeyFileThatHangsIsUnavailable(t *testing.T) {
 			return []byte("key"), nil
 		}
 		for range 2 {
-			_, err := readInTime(t.Context(), path, read)
+			_, err := readWithTimeout(t.Context(), path, read)
 			require.ErrorIs(t, err, ErrKEK)
 			require.ErrorContains(t, err, "did not answer within 10s")
 		}
@@ -39,7 +39,7 @@ func TestKeyFileThatHangsIsUnavailable(t *testing.T) {
 		}
 
 		close(answer)
-		text, err := readInTime(t.Context(), path, read)
+		text, err := readWithTimeout(t.Context(), path, read)
 		require.NoError(t, err)
 		require.Equal(t, "key", string(text))
 	})

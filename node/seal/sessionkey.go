@@ -19,7 +19,7 @@ func (s *Sealer) SessionKey(view *fsm.View) (key []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = ring.backups.use(func(secret []byte) error {
+	err = ring.backupSecret.use(func(secret []byte) error {
 		key, err = hkdf.Expand(sha256.New, secret, "keysteward browser sessions 1", KeySize)
 		return err
 	})

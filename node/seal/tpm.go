@@ -40,11 +40,11 @@ type loadedKey struct {
 	point  *ecdh.PublicKey
 }
 
-// with loads the key into the TPM, passes it to the callback, and then unloads the key.
-func (t tpmKEK) with(ctx context.Context, use func(key *loadedKey) error) error {
+// withLoadedKey loads the key into the TPM, passes it to the callback, and then unloads the key.
+func (t tpmKEK) withLoadedKey(ctx context.Context, use func(key *loadedKey) error) error {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
-	err := t.exclusive(ctx, func() error {
+	err := t.withLock(ctx, func() error {
 		tpm, err := openTPM(ctx, t.device)
 		if err != nil {
 			return err
@@ -67,8 +67,8 @@ func (t tpmKEK) with(ctx context.Context, use func(key *loadedKey) error) error 
 	}
 }
 
-// exclusive runs the callback while holding the lock on the TPM.
-func (t tpmKEK) exclusive(ctx context.Context, use func() error) error {
+// withLock runs the callback while holding the lock on the TPM.
+func (t tpmKEK) withLock(ctx context.Context, use func() error) error {
 	select {
 	case t.busy <- struct{}{}:
 		defer func() { <-t.busy }()
@@ -125,15 +125,15 @@ func (k *loadedKey) PublicKey() *ecdh.PublicKey { return k.point }
 func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	// The encoding is uncompressed: the byte 4, then x, then y.
 	point := theirs.Bytes()
-	if len(point) != 1+2*coordinate {
+	if len(point) != 1+2*coordinateBytes {
 		return nil, errors.New("not a point of P-256")
 	}
 	session := tpm2.HMAC(tpm2.TPMAlgSHA256, 16, tpm2.Salted(k.handle, k.public), tpm2.AESEncryption(128, tpm2.EncryptOut))
 	answer, err := tpm2.ECDHZGen{
 		KeyHandle: tpm2.AuthHandle{Handle: k.handle, Name: k.name, Auth: session},
 		InPoint: tpm2.New2B(tpm2.TPMSECCPoint{
-			X: tpm2.TPM2BECCParameter{Buffer: point[1 : 1+coordinate]},
-			Y: tpm2.TPM2BECCParameter{Buffer: point[1+coordinate:]},
+			X: tpm2.TPM2BECCParameter{Buffer: point[1 : 1+coordinateBytes]},
+			Y: tpm2.TPM2BECCParameter{Buffer: point[1+coordinateBytes:]},
 		}),
 	}.Execute(k.tpm)
 	if err != nil {
@@ -143,24 +143,24 @@ func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ECDH in the TPM: %w", err)
 	}
-	x := make([]byte, coordinate)
-	if len(shared.X.Buffer) > coordinate {
+	x := make([]byte, coordinateBytes)
+	if len(shared.X.Buffer) > coordinateBytes {
 		return nil, errors.New("ECDH in the TPM: point of another curve")
 	}
-	copy(x[coordinate-len(shared.X.Buffer):], shared.X.Buffer)
+	copy(x[coordinateBytes-len(shared.X.Buffer):], shared.X.Buffer)
 	clear(shared.X.Buffer)
 	return x, nil
 }
 
 // Check implements KEK.
 func (t tpmKEK) Check(ctx context.Context) error {
-	return t.with(ctx, func(*loadedKey) error { return nil })
+	return t.withLoadedKey(ctx, func(*loadedKey) error { return nil })
 }
 
 // Identify implements KEK. The ID is the SHA-256 hash of the key's public area (TPMT_PUBLIC). The TPM derives its own name
 // for the key from the same hash.
 func (t tpmKEK) Identify(ctx context.Context, _ string) (identity Identity, err error) {
-	err = t.with(ctx, func(key *loadedKey) error {
+	err = t.withLoadedKey(ctx, func(key *loadedKey) error {
 		identity = tpmIdentity(key.point)
 		return nil
 	})
@@ -178,16 +178,16 @@ func (t tpmKEK) Wrap(ctx context.Context, clusterID string, plaintext, additiona
 
 // Unwrap implements KEK.
 func (t tpmKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) (plaintext []byte, err error) {
-	if len(wrapped) < tpmWrapHead || wrapped[0] != tpmWrapVersion {
+	if len(wrapped) < tpmWrapHeaderBytes || wrapped[0] != tpmWrapVersion {
 		return nil, fmt.Errorf("wrapped for a TPM: %w", ErrOpen)
 	}
-	point := wrapped[1:tpmWrapHead]
-	sealed := wrapped[tpmWrapHead:]
+	point := wrapped[1:tpmWrapHeaderBytes]
+	sealed := wrapped[tpmWrapHeaderBytes:]
 	// Reject an invalid point before it reaches the TPM.
 	if _, err := ecdh.P256().NewPublicKey(point); err != nil {
 		return nil, fmt.Errorf("wrapped for a TPM: %w: %w", ErrOpen, err)
 	}
-	err = t.with(ctx, func(key *loadedKey) error {
+	err = t.withLoadedKey(ctx, func(key *loadedKey) error {
 		private, err := hpke.NewDHKEMPrivateKey(key)
 		if err != nil {
 			return fmt.Errorf("HPKE: %w", err)

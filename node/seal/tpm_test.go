@@ -67,7 +67,7 @@ func TestPublicPartsThatAreRefused(t *testing.T) {
 	// A public area with one difference and a matching ID, which a forger can compute.
 	forged := func(change func(*tpm2.TPMTPublic)) Identity {
 		b := point().Bytes()
-		public := tpmPublic(b[1:1+coordinate], b[1+coordinate:])
+		public := tpmPublic(b[1:1+coordinateBytes], b[1+coordinateBytes:])
 		change(&public)
 		id, err := tpm2.ObjectName(&public)
 		require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestPublicPartsThatAreRefused(t *testing.T) {
 		"long":       func(p *tpm2.TPMTPublic) { *p = tpmPublic(make([]byte, 48), make([]byte, 48)) },
 		"no point":   func(p *tpm2.TPMTPublic) { *p = tpmTemplate() },
 	} {
-		public := tpmPublic(good.Public[len(good.Public)-66:][:coordinate], good.Public[len(good.Public)-coordinate:])
+		public := tpmPublic(good.Public[len(good.Public)-66:][:coordinateBytes], good.Public[len(good.Public)-coordinateBytes:])
 		_, err := pointOf(&public)
 		require.NoError(t, err)
 		change(&public)
@@ -93,7 +93,7 @@ func TestPublicPartsThatAreRefused(t *testing.T) {
 		"cut":            spoilt(func(b []byte) []byte { return b[:len(b)-1] }),
 		"extended":       spoilt(func(b []byte) []byte { return append(b, 0) }),
 		"not on curve":   spoilt(func(b []byte) []byte { b[len(b)-1] ^= 1; return b }),
-		"no point":       spoilt(func(b []byte) []byte { clear(b[len(b)-coordinate:]); return b }),
+		"no point":       spoilt(func(b []byte) []byte { clear(b[len(b)-coordinateBytes:]); return b }),
 		"exportable":     forged(func(p *tpm2.TPMTPublic) { p.ObjectAttributes.FixedTPM = false }),
 		"brought along":  forged(func(p *tpm2.TPMTPublic) { p.ObjectAttributes.SensitiveDataOrigin = false }),
 		"signs too":      forged(func(p *tpm2.TPMTPublic) { p.ObjectAttributes.SignEncrypt = true }),
@@ -113,7 +113,7 @@ func TestTheIDIsTheTPMsName(t *testing.T) {
 	t.Parallel()
 	kek, _ := newSoftTPM(t)
 	var name []byte
-	require.NoError(t, kek.(tpmKEK).with(t.Context(), func(key *loadedKey) error {
+	require.NoError(t, kek.(tpmKEK).withLoadedKey(t.Context(), func(key *loadedKey) error {
 		name = bytes.Clone(key.name.Buffer)
 		return nil
 	}))
@@ -165,7 +165,7 @@ func TestNothingIsLeftInTheTPM(t *testing.T) {
 		_, err = kek.Unwrap(t.Context(), testCluster, wrapped, []byte("elsewhere"))
 		require.ErrorIs(t, err, ErrOpen)
 	}
-	require.NoError(t, kek.(tpmKEK).with(t.Context(), func(key *loadedKey) error {
+	require.NoError(t, kek.(tpmKEK).withLoadedKey(t.Context(), func(key *loadedKey) error {
 		for _, class := range []uint32{uint32(tpm2.TPMHTTransient) << 24, uint32(tpm2.TPMHTHMACSession) << 24} {
 			loaded, err := tpm2.GetCapability{Capability: tpm2.TPMCapHandles, Property: class, PropertyCount: 10}.Execute(key.tpm)
 			require.NoError(t, err)
@@ -185,7 +185,7 @@ func TestNothingIsLeftInTheTPM(t *testing.T) {
 func TestTPMWithAnOwnersPassword(t *testing.T) {
 	t.Parallel()
 	kek, _ := newSoftTPM(t)
-	require.NoError(t, kek.(tpmKEK).with(t.Context(), func(key *loadedKey) error {
+	require.NoError(t, kek.(tpmKEK).withLoadedKey(t.Context(), func(key *loadedKey) error {
 		_, err := tpm2.HierarchyChangeAuth{AuthHandle: tpm2.TPMRHOwner, NewAuth: tpm2.TPM2BAuth{Buffer: []byte("secret")}}.Execute(key.tpm)
 		return err
 	}))

@@ -50,7 +50,7 @@ func (d *tpmDevice) Send(command []byte) ([]byte, error) {
 			return nil, err
 		}
 		// The driver returns the whole response in one read.
-		answer := make([]byte, tpmAnswer)
+		answer := make([]byte, tpmMaxAnswerBytes)
 		n, err := unix.Read(d.fd, answer)
 		if err != nil {
 			return nil, fmt.Errorf("read: %w", err)

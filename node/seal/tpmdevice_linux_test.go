@@ -24,7 +24,7 @@ func pipes(t *testing.T, ctx context.Context) (*tpmDevice, int) { //nolint:reviv
 
 func answerOf(code tpm2.TPMRC) []byte {
 	b := binary.BigEndian.AppendUint16(nil, 0x8001)
-	b = binary.BigEndian.AppendUint32(b, tpmHead)
+	b = binary.BigEndian.AppendUint32(b, tpmHeaderBytes)
 	return binary.BigEndian.AppendUint32(b, uint32(code))
 }
 

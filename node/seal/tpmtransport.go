@@ -17,11 +17,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// tpmHead is the size of a TPM response's header, and tpmAnswer is the maximum size of a response, both in bytes. The header
+// tpmHeaderBytes is the size of a TPM response's header, and tpmMaxAnswerBytes is the maximum size of a response, both in bytes. The header
 // consists of a tag, the total length and a response code.
 const (
-	tpmHead   = 10
-	tpmAnswer = 4096
+	tpmHeaderBytes    = 10
+	tpmMaxAnswerBytes = 4096
 )
 
 var errTPMAnswer = errors.New("invalid TPM response")
@@ -74,16 +74,16 @@ func (s *tpmSocket) Send(command []byte) ([]byte, error) {
 		if _, err := s.conn.Write(command); err != nil {
 			return nil, err
 		}
-		answer := make([]byte, tpmHead, tpmAnswer)
+		answer := make([]byte, tpmHeaderBytes, tpmMaxAnswerBytes)
 		if _, err := io.ReadFull(s.conn, answer); err != nil {
 			return nil, err
 		}
 		n := binary.BigEndian.Uint32(answer[2:])
-		if n < tpmHead || n > tpmAnswer {
+		if n < tpmHeaderBytes || n > tpmMaxAnswerBytes {
 			return nil, errTPMAnswer
 		}
 		answer = answer[:n]
-		_, err := io.ReadFull(s.conn, answer[tpmHead:])
+		_, err := io.ReadFull(s.conn, answer[tpmHeaderBytes:])
 		return answer, err
 	})
 }
@@ -96,7 +96,7 @@ func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) 
 		if err != nil {
 			return nil, err
 		}
-		if len(answer) < tpmHead || binary.BigEndian.Uint32(answer[2:]) != uint32(len(answer)) { //nolint:gosec // at most 4 KiB
+		if len(answer) < tpmHeaderBytes || binary.BigEndian.Uint32(answer[2:]) != uint32(len(answer)) { //nolint:gosec // at most 4 KiB
 			return nil, errTPMAnswer
 		}
 		if binary.BigEndian.Uint32(answer[6:]) != uint32(tpm2.TPMRCRetry) {

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// coordinate is the size of a P-256 coordinate in bytes.
-	coordinate     = 32
-	tpmWrapVersion = 1
-	// tpmWrapHead is the size of what precedes the ciphertext: the version byte and HPKE's encapsulated key.
-	tpmWrapHead = 1 + 1 + 2*coordinate
+	// coordinateBytes is the size of a P-256 coordinate in bytes.
+	coordinateBytes = 32
+	tpmWrapVersion  = 1
+	// tpmWrapHeaderBytes is the size of what precedes the ciphertext: the version byte and HPKE's encapsulated key.
+	tpmWrapHeaderBytes = 1 + 1 + 2*coordinateBytes
 )
 
 // tpmTemplate returns the template from which the TPM derives the key. The key is created in the TPM, cannot leave it, and
@@ -25,7 +25,7 @@ const (
 // root key that all programs share. Any change to the template gives a different key.
 func tpmTemplate() tpm2.TPMTPublic {
 	ours := sha256.Sum256([]byte("keysteward key-encryption key, version 1"))
-	return tpmPublic(ours[:], make([]byte, coordinate))
+	return tpmPublic(ours[:], make([]byte, coordinateBytes))
 }
 
 // tpmPublic returns the public area of the key with these coordinates.
@@ -52,7 +52,7 @@ func tpmPublic(x, y []byte) tpm2.TPMTPublic {
 // publicArea returns the public area (TPMT_PUBLIC) for a public key, encoded in the same way as by a TPM.
 func publicArea(point *ecdh.PublicKey) []byte {
 	b := point.Bytes()
-	return tpm2.Marshal(tpmPublic(b[1:1+coordinate], b[1+coordinate:]))
+	return tpm2.Marshal(tpmPublic(b[1:1+coordinateBytes], b[1+coordinateBytes:]))
 }
 
 // pointOf extracts the public key from a TPM's public area. It fails unless all other fields of the area match the template.
@@ -61,14 +61,14 @@ func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("not an elliptic curve: %w", err)
 	}
-	if len(unique.X.Buffer) > coordinate || len(unique.Y.Buffer) > coordinate {
+	if len(unique.X.Buffer) > coordinateBytes || len(unique.Y.Buffer) > coordinateBytes {
 		return nil, errors.New("not a point of P-256")
 	}
 	// Some TPMs omit leading zeros, so each coordinate is padded on the left.
-	encoded := make([]byte, 1+2*coordinate)
+	encoded := make([]byte, 1+2*coordinateBytes)
 	encoded[0] = 4
-	copy(encoded[1+coordinate-len(unique.X.Buffer):], unique.X.Buffer)
-	copy(encoded[1+2*coordinate-len(unique.Y.Buffer):], unique.Y.Buffer)
+	copy(encoded[1+coordinateBytes-len(unique.X.Buffer):], unique.X.Buffer)
+	copy(encoded[1+2*coordinateBytes-len(unique.Y.Buffer):], unique.Y.Buffer)
 	point, err := ecdh.P256().NewPublicKey(encoded)
 	if err != nil {
 		return nil, fmt.Errorf("not a point of P-256: %w", err)
@@ -93,12 +93,12 @@ func tpmIdentity(point *ecdh.PublicKey) Identity {
 func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	public := to.Public
 	// The public area ends with the two coordinates, each preceded by a length of two bytes.
-	const points = 2 * (2 + coordinate)
+	const points = 2 * (2 + coordinateBytes)
 	if n := len(publicArea(basePoint())); len(public) != n {
 		return nil, fmt.Errorf("%w: %s: public part of %d bytes, expected %d", ErrKEK, to.ID, len(public), n)
 	}
 	at := public[len(public)-points:]
-	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, at[2:2+coordinate]...), at[4+coordinate:]...))
+	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, at[2:2+coordinateBytes]...), at[4+coordinateBytes:]...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: public part: %w", ErrKEK, to.ID, err)
 	}
@@ -110,8 +110,8 @@ func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 
 // basePoint returns the generator of P-256. It serves as a sample point to compute the length of a public area.
 func basePoint() *ecdh.PublicKey {
-	one := make([]byte, coordinate)
-	one[coordinate-1] = 1
+	one := make([]byte, coordinateBytes)
+	one[coordinateBytes-1] = 1
 	key, err := ecdh.P256().NewPrivateKey(one)
 	if err != nil {
 		panic(err) // This cannot happen, because 1 is a valid scalar of P-256.
@@ -119,7 +119,7 @@ func basePoint() *ecdh.PublicKey {
 	return key.PublicKey()
 }
 
-func tpmInfo(id string) []byte { return additional("keysteward tpm key-encryption key", id) }
+func tpmInfo(id string) []byte { return encodeAdditionalData("keysteward tpm key-encryption key", id) }
 
 // wrapForTPM encrypts for a TPM key with HPKE (RFC 9180, base mode), using DHKEM(P-256, HKDF-SHA256), HKDF-SHA256 and
 // AES-256-GCM.

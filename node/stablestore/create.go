@@ -33,7 +33,7 @@ func Create(dataDir string, values Values) error {
 	if err := os.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("create file for term and vote: %w", err)
 	}
-	err := fill(unfinished, values)
+	err := writeValues(unfinished, values)
 	if err == nil {
 		var written Values
 		written, err = readFile(unfinished)
@@ -50,14 +50,14 @@ func Create(dataDir string, values Values) error {
 	return atomicfile.SyncFolder(dataDir)
 }
 
-func fill(path string, values Values) (err error) {
+func writeValues(path string, values Values) (err error) {
 	db, err := openFile(path, false)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, recovered(path, db.Close)) }()
+	defer func() { err = errors.Join(err, catchPanic(path, db.Close)) }()
 	for name, value := range values {
-		if err := recovered(path, func() error { return db.Set([]byte(name), raftlog.AddChecksum([]byte(name), value)) }); err != nil {
+		if err := catchPanic(path, func() error { return db.Set([]byte(name), raftlog.AddChecksum([]byte(name), value)) }); err != nil {
 			return err
 		}
 	}
@@ -69,14 +69,14 @@ func fill(path string, values Values) (err error) {
 func Read(dataDir string) (Values, error) { return readFile(filepath.Join(dataDir, File)) }
 
 func readFile(path string) (values Values, err error) {
-	if err := exists(path); err != nil {
+	if err := checkExists(path); err != nil {
 		return nil, err
 	}
 	db, err := openFile(path, true)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, recovered(path, db.Close)) }()
+	defer func() { err = errors.Join(err, catchPanic(path, db.Close)) }()
 	values = Values{}
 	for _, name := range raftlog.ValueNames {
 		value, err := get(path, db, []byte(name))

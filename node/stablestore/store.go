@@ -44,7 +44,7 @@ var _ raft.StableStore = (*Store)(nil)
 // which is passed as copied. The callback fail receives the error of the first failed write, and of every failed read.
 func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), copy: copied, fail: fail}
-	if err := exists(s.path); err != nil {
+	if err := checkExists(s.path); err != nil {
 		return nil, err
 	}
 	var err error
@@ -52,8 +52,8 @@ func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, er
 	return s, err
 }
 
-// exists returns an error if the file is missing or empty, because bolt would silently initialize such a file.
-func exists(path string) error {
+// checkExists returns an error if the file is missing or empty, because bolt would silently initialize such a file.
+func checkExists(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -65,7 +65,7 @@ func exists(path string) error {
 }
 
 func openFile(path string, readOnly bool) (db *raftboltdb.BoltStore, err error) {
-	err = recovered(path, func() error {
+	err = catchPanic(path, func() error {
 		db, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: readOnly, Timeout: lockTimeout}})
 		return err
 	})
@@ -86,7 +86,7 @@ func (s *Store) setRecord(name, value []byte) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	if err := recovered(s.path, func() error { return s.db.Set(name, raftlog.AddChecksum(name, value)) }); err != nil {
+	if err := catchPanic(s.path, func() error { return s.db.Set(name, raftlog.AddChecksum(name, value)) }); err != nil {
 		s.broken = err
 		s.fail(err)
 	}
@@ -105,7 +105,7 @@ func (s *Store) Get(name []byte) ([]byte, error) {
 }
 
 func getRecord(path string, db *raftboltdb.BoltStore, name []byte) (value []byte, err error) {
-	err = recovered(path, func() error {
+	err = catchPanic(path, func() error {
 		stored, err := db.Get(name)
 		if err == nil {
 			value, err = raftlog.VerifyChecksum(name, stored)
@@ -134,12 +134,12 @@ func (s *Store) Close() error {
 	if s.db == nil {
 		return nil
 	}
-	return recovered(s.path, s.db.Close)
+	return catchPanic(s.path, s.db.Close)
 }
 
-// recovered runs the callback, and adds the file's name to any error. It also turns panics and memory faults into errors,
+// catchPanic runs the callback, and adds the file's name to any error. It also turns panics and memory faults into errors,
 // because bolt causes them when it reads a damaged file.
-func recovered(path string, do func() error) (err error) {
+func catchPanic(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {

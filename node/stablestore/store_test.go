@@ -89,8 +89,8 @@ func TestCopyIsWrittenFirst(t *testing.T) {
 	require.NoError(t, Create(dir, voted(1)))
 	full := errors.New("no space")
 	copied := &inMemory{Values: Values{}, err: full}
-	told := 0
-	s, err := Open(dir, copied, func(error) { told++ })
+	reported := 0
+	s, err := Open(dir, copied, func(error) { reported++ })
 	require.NoError(t, err)
 	require.ErrorIs(t, s.Set([]byte(raftlog.KeyNodeID), []byte("x")), full)
 	had, err := s.Get([]byte(raftlog.KeyNodeID))
@@ -101,7 +101,7 @@ func TestCopyIsWrittenFirst(t *testing.T) {
 	require.Error(t, s.Set([]byte(raftlog.KeyNodeID), []byte("y")))
 	require.Equal(t, "y", string(copied.Values[raftlog.KeyNodeID]))
 	require.Error(t, s.SetUint64([]byte(raftlog.KeyCurrentTerm), 9), "nothing is written after the first failure")
-	require.Equal(t, 1, told)
+	require.Equal(t, 1, reported)
 }
 
 func TestStoreThatCannotBeCreatedLeavesTheOldOne(t *testing.T) {

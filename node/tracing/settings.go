@@ -43,12 +43,12 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	case strings.EqualFold(env("OTEL_SDK_DISABLED"), "true"), env("OTEL_TRACES_EXPORTER") == "none":
 		return nil, nil
 	case endpoint != "":
-		s.url = joined(endpoint)
+		s.url = tracesURL(endpoint)
 	case env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != "":
 		// The specification says that this URL is used without appending a path.
 		s.url = env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	case env("OTEL_EXPORTER_OTLP_ENDPOINT") != "":
-		s.url = joined(env("OTEL_EXPORTER_OTLP_ENDPOINT"))
+		s.url = tracesURL(env("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	default:
 		return nil, nil
 	}
@@ -78,7 +78,7 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	return s, nil
 }
 
-func joined(base string) string { return strings.TrimSuffix(base, "/") + tracesPath }
+func tracesURL(base string) string { return strings.TrimSuffix(base, "/") + tracesPath }
 
 // parseHeaders parses a comma-separated list of NAME=VALUE pairs with percent-encoded values. Errors do not repeat the text,
 // which may contain an API key.

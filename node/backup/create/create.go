@@ -46,13 +46,13 @@ func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 		Node: m.Node, Program: m.Program,
 		Index: meta.GetAppliedIndex(), Term: meta.GetAppliedTerm(), SnapshotFormat: fsm.SnapshotFormat,
 		FeatureLevel: meta.GetFeatureLevel(), ClusterTimeMs: meta.GetClusterTimeMs(), AuditSeq: meta.GetNextAudit(),
-		Counts: count(view), Keyring: view.Secret(fsm.SecretKeyring).GetSealed(),
+		Counts: countsOf(view), Keyring: view.Secret(fsm.SecretKeyring).GetSealed(),
 	}}, nil
 }
 
 // WriteTo implements io.WriterTo. It buffers one chunk.
 func (b *Backup) WriteTo(out io.Writer) (int64, error) {
-	counted := &counter{out: out}
+	counted := &countingWriter{out: out}
 	w, err := backup.NewWriter(counted, b.key, &b.Manifest)
 	if err != nil {
 		return counted.n, fmt.Errorf("begin backup: %w", err)
@@ -69,9 +69,9 @@ func (b *Backup) WriteTo(out io.Writer) (int64, error) {
 // Key returns the key that authenticates the file, so that the caller can verify the file after writing it.
 func (b *Backup) Key() *backup.Key { return &b.key }
 
-func count(view *fsm.View) backup.Counts {
+func countsOf(view *fsm.View) backup.Counts {
 	meta := view.Meta()
-	c := backup.Counts{Held: at(meta.GetKeyCounts(), int(fsmpb.KeyState_KEY_STATE_HELD))}
+	c := backup.Counts{Held: countAt(meta.GetKeyCounts(), int(fsmpb.KeyState_KEY_STATE_HELD))}
 	for _, n := range meta.GetKeyCounts() {
 		c.Keys += int64(n) //nolint:gosec // they are counted one by one
 	}
@@ -90,20 +90,20 @@ func count(view *fsm.View) backup.Counts {
 	return c
 }
 
-func at(counts []uint64, i int) int64 {
+func countAt(counts []uint64, i int) int64 {
 	if i >= len(counts) {
 		return 0
 	}
 	return int64(counts[i]) //nolint:gosec // they are counted one by one
 }
 
-type counter struct {
+type countingWriter struct {
 	out io.Writer
 	n   int64
 }
 
 // Write implements io.Writer.
-func (c *counter) Write(p []byte) (int, error) {
+func (c *countingWriter) Write(p []byte) (int, error) {
 	n, err := c.out.Write(p)
 	c.n += int64(n)
 	return n, err

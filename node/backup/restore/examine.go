@@ -104,7 +104,7 @@ func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
 }
 
 func (f *File) checkMemory() error {
-	limit := f.of.memory()
+	limit := f.restorer.memory()
 	var now runtime.MemStats
 	runtime.ReadMemStats(&now)
 	has := now.Sys - now.HeapIdle

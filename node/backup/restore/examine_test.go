@@ -78,7 +78,7 @@ func TestExamine(t *testing.T) {
 		} else {
 			require.NoError(t, err, name)
 		}
-		m := &machine{state: fsm.New()}
+		m := &fakeLeader{state: fsm.New()}
 		_, err := f.Restore(t.Context(), m, Requester{}, Options{})
 		if c.want == nil {
 			require.NoError(t, err, name)

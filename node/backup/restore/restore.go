@@ -59,16 +59,16 @@ var (
 )
 
 const (
-	prefix = "restore-"
-	// framing is the maximum overhead of a backup file in bytes: the manifest, the length fields and the authentication
+	tempFilePrefix = "restore-"
+	// maxFramingBytes is the maximum overhead of a backup file in bytes: the manifest, the length fields and the authentication
 	// tags.
-	framing = 2<<20 + fsm.MaxStaged/1000
-	// copies is the disk space that a restore needs, as a multiple of the file's size; see the package comment.
-	copies = 4
-	// keepFree is the number of bytes that must always stay free for the log.
-	keepFree = 256 << 20
-	// checkEvery is how many bytes are written between two checks of the free disk space.
-	checkEvery = 16 << 20
+	maxFramingBytes = 2<<20 + fsm.MaxStaged/1000
+	// diskSpaceFactor is the disk space that a restore needs, as a multiple of the file's size; see the package comment.
+	diskSpaceFactor = 4
+	// minFreeBytes is the number of bytes that must always stay free for the log.
+	minFreeBytes = 256 << 20
+	// spaceCheckBytes is how many bytes are written between two checks of the free disk space.
+	spaceCheckBytes = 16 << 20
 )
 
 // KeySource finds the key of a backup; see [seal.Sealer].
@@ -92,7 +92,7 @@ type Restorer struct {
 
 // New returns a restorer that stores received files in the folder. It deletes the files that a killed process left there.
 func New(folder string, log *slog.Logger) *Restorer {
-	left, _ := filepath.Glob(filepath.Join(folder, prefix+"*"))
+	left, _ := filepath.Glob(filepath.Join(folder, tempFilePrefix+"*"))
 	for _, path := range left {
 		_ = os.Remove(path)
 	}
@@ -111,7 +111,7 @@ type File struct {
 	DiscardedImports [][]byte
 	DiscardedSeed    string
 
-	of       *Restorer
+	restorer *Restorer
 	file     *os.File
 	key      backup.Key
 	examined bool
@@ -125,12 +125,12 @@ func (r *Restorer) Receive(ctx context.Context, keySource KeySource, in io.Reade
 	if !r.busy.CompareAndSwap(false, true) {
 		return nil, ErrBusy
 	}
-	file, err := os.CreateTemp(r.Folder, prefix+"*")
+	file, err := os.CreateTemp(r.Folder, tempFilePrefix+"*")
 	if err != nil {
 		r.busy.Store(false)
 		return nil, fmt.Errorf("receive backup: %w", err)
 	}
-	f := &File{of: r, file: file}
+	f := &File{restorer: r, file: file}
 	if err := f.receive(ctx, keySource, in); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -144,17 +144,17 @@ func (f *File) Close() error {
 	}
 	err := errors.Join(f.file.Close(), os.Remove(f.file.Name()))
 	f.file = nil
-	f.of.busy.Store(false)
+	f.restorer.busy.Store(false)
 	return err
 }
 
 func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) error {
-	out := &boundedWriter{file: f.file, free: f.of.freeSpace}
+	out := &boundedWriter{file: f.file, free: f.restorer.freeSpace}
 	n, err := io.Copy(out, in)
 	if err != nil {
 		return fmt.Errorf("receive backup: %w", err)
 	}
-	if err := f.of.checkSpace(uint64(n) * (copies - 1)); err != nil { //nolint:gosec // not negative
+	if err := f.restorer.checkSpace(uint64(n) * (diskSpaceFactor - 1)); err != nil { //nolint:gosec // not negative
 		return err
 	}
 	// Check the file for accidental damage first, which needs no key. Otherwise a damaged file could cause the misleading
@@ -201,7 +201,7 @@ type Options struct {
 // Check returns an error if the restore would discard more than the options allow. The
 // state machine checks that again.
 func (f *File) Check(view *fsm.View, w Options) error {
-	mine := view.Meta().GetClusterId()
+	ownClusterID := view.Meta().GetClusterId()
 	m := f.Manifest
 	switch {
 	case m.SnapshotFormat > fsm.SnapshotFormat, m.FeatureLevel > fsm.FeatureLevel:
@@ -209,13 +209,13 @@ func (f *File) Check(view *fsm.View, w Options) error {
 			ErrNewerState, m.SnapshotFormat, m.FeatureLevel, fsm.SnapshotFormat, fsm.FeatureLevel)
 	case f.Trailer.Bytes > fsm.MaxStaged:
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
-	case w.Replace != "" && w.Replace != mine:
-		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s", ErrOtherCluster, clip(w.Replace), mine)
+	case w.Replace != "" && w.Replace != ownClusterID:
+		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s", ErrOtherCluster, truncate(w.Replace), ownClusterID)
 	case isEmptyState(view):
 		return nil
-	case m.ClusterID != mine && w.Replace == "":
-		return fmt.Errorf("%w: the backup is from %s, this is %s with %s", ErrOtherCluster, m.ClusterID, mine, contentText(view))
-	case m.ClusterID == mine && !w.Force:
+	case m.ClusterID != ownClusterID && w.Replace == "":
+		return fmt.Errorf("%w: the backup is from %s, this is %s with %s", ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
+	case m.ClusterID == ownClusterID && !w.Force:
 		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s",
 			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
 	}
@@ -256,7 +256,7 @@ func contentText(view *fsm.View) string {
 	return fmt.Sprintf("%s, %s, %s", format.Plural(keys, "key"), format.Plural(deposits, "deposit"), format.Plural(clouds, "logical cloud"))
 }
 
-func clip(s string) string { return s[:min(len(s), 64)] }
+func truncate(s string) string { return s[:min(len(s), 64)] }
 
 func (r *Restorer) freeSpace() (uint64, error) {
 	if r.free != nil {
@@ -274,35 +274,35 @@ func (r *Restorer) checkSpace(need uint64) error {
 	if err != nil {
 		return err
 	}
-	if free < need+keepFree {
-		return fmt.Errorf("%w: %d MiB free, %d MiB required", ErrNoSpace, free>>20, (need+keepFree)>>20)
+	if free < need+minFreeBytes {
+		return fmt.Errorf("%w: %d MiB free, %d MiB required", ErrNoSpace, free>>20, (need+minFreeBytes)>>20)
 	}
 	return nil
 }
 
 // boundedWriter stops when the file becomes too large, or the disk too full.
 type boundedWriter struct {
-	file  *os.File
-	free  func() (uint64, error)
-	n     int64
-	until int64 // The free space is checked again when n exceeds until.
+	file      *os.File
+	free      func() (uint64, error)
+	n         int64
+	nextCheck int64 // The free space is checked again when n exceeds until.
 }
 
 // Write implements io.Writer.
 func (b *boundedWriter) Write(p []byte) (int, error) {
 	b.n += int64(len(p))
-	if b.n > fsm.MaxStaged+framing {
+	if b.n > fsm.MaxStaged+maxFramingBytes {
 		return 0, ErrTooLarge
 	}
-	if b.n > b.until {
+	if b.n > b.nextCheck {
 		free, err := b.free()
 		if err != nil {
 			return 0, err
 		}
-		if free < keepFree+checkEvery {
-			return 0, fmt.Errorf("%w: %d MiB free, %d MiB must stay free", ErrNoSpace, free>>20, (keepFree+checkEvery)>>20)
+		if free < minFreeBytes+spaceCheckBytes {
+			return 0, fmt.Errorf("%w: %d MiB free, %d MiB must stay free", ErrNoSpace, free>>20, (minFreeBytes+spaceCheckBytes)>>20)
 		}
-		b.until = b.n + checkEvery
+		b.nextCheck = b.n + spaceCheckBytes
 	}
 	return b.file.Write(p)
 }

@@ -108,8 +108,8 @@ func TestReceiveFails(t *testing.T) {
 		"no backup":      {in: bytes.NewReader(file[1:]), want: backup.ErrNotABackup},
 		"foreign":        {in: bytes.NewReader(file), keySource: fakeKeySource{backup.ErrForeign}, want: backup.ErrForeign},
 		"sealed":         {in: bytes.NewReader(file), keySource: fakeKeySource{node.ErrSealed}, want: node.ErrSealed},
-		"no space":       {in: bytes.NewReader(file), free: func() (uint64, error) { return keepFree, nil }, want: ErrNoSpace},
-		"no space later": {in: bytes.NewReader(file), free: (&shrinking{left: keepFree + checkEvery}).free, want: ErrNoSpace},
+		"no space":       {in: bytes.NewReader(file), free: func() (uint64, error) { return minFreeBytes, nil }, want: ErrNoSpace},
+		"no space later": {in: bytes.NewReader(file), free: (&shrinking{left: minFreeBytes + spaceCheckBytes}).free, want: ErrNoSpace},
 		"disk broken":    {in: bytes.NewReader(file), free: func() (uint64, error) { return 0, gone }, want: gone},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -135,7 +135,7 @@ type shrinking struct{ left uint64 }
 
 func (s *shrinking) free() (uint64, error) {
 	was := s.left
-	s.left = keepFree
+	s.left = minFreeBytes
 	return was, nil
 }
 
@@ -143,7 +143,7 @@ func (s *shrinking) free() (uint64, error) {
 func TestFilesOfAKilledProcessAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	left := filepath.Join(dir, prefix+"1")
+	left := filepath.Join(dir, tempFilePrefix+"1")
 	other := filepath.Join(dir, "raft.db")
 	for _, path := range []string{left, other} {
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
@@ -153,8 +153,8 @@ func TestFilesOfAKilledProcessAreRemoved(t *testing.T) {
 	require.FileExists(t, other)
 }
 
-// machine applies commands like a leader. Tests can change the outcome of each.
-type machine struct {
+// fakeLeader applies commands like a leader. Tests can change the outcome of each.
+type fakeLeader struct {
 	staged    []byte
 	parts     int
 	finished  *fsmpb.FinishRestore
@@ -163,9 +163,9 @@ type machine struct {
 	state     *fsm.StateMachine
 }
 
-func (m *machine) View() *fsm.View { return m.state.View() }
+func (m *fakeLeader) View() *fsm.View { return m.state.View() }
 
-func (m *machine) Propose(_ context.Context, cmd *fsmpb.Command) (value any, err error) {
+func (m *fakeLeader) Propose(_ context.Context, cmd *fsmpb.Command) (value any, err error) {
 	apply := func() {
 		switch b := cmd.GetBody().(type) {
 		case *fsmpb.Command_StageRestore:
@@ -194,7 +194,7 @@ func TestRestoreStagesTheStream(t *testing.T) {
 	t.Parallel()
 	const size = 3*fsm.MaxStagePart + 17
 	f := receive(t, newRestorer(t), fileOf(t, size))
-	m := &machine{state: fsm.New()}
+	m := &fakeLeader{state: fsm.New()}
 	done, err := f.Restore(t.Context(), m, Requester{Caller: &fsmpb.Caller{Name: "a"}}, Options{Replace: "c0", Force: true})
 	require.NoError(t, err)
 	require.Equal(t, Done{Number: 3}, done)
@@ -257,7 +257,7 @@ func TestRestoreAfterErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := receive(t, newRestorer(t), fileOf(t, 2*fsm.MaxStagePart))
-			m := &machine{state: fsm.New()}
+			m := &fakeLeader{state: fsm.New()}
 			n := 0
 			m.outcome = func(cmd *fsmpb.Command, apply func()) (any, error) {
 				n++
@@ -283,7 +283,7 @@ func TestEndOfUnknownOutcome(t *testing.T) {
 	file := fileOf(t, 10)
 	timetest.Run(t, func(t *testing.T) {
 		f := receive(t, newRestorer(t), file)
-		m := &machine{state: fsm.New()}
+		m := &fakeLeader{state: fsm.New()}
 		m.outcome = func(cmd *fsmpb.Command, apply func()) (any, error) {
 			if cmd.GetFinishRestore() != nil {
 				return nil, node.ErrUnknownOutcome
@@ -303,7 +303,7 @@ func TestFileThatChangesOnDisk(t *testing.T) {
 	f := receive(t, newRestorer(t), fileOf(t, 2*fsm.MaxStagePart))
 	_, err := f.file.WriteAt([]byte("?"), fsm.MaxStagePart+4000)
 	require.NoError(t, err)
-	m := &machine{state: fsm.New()}
+	m := &fakeLeader{state: fsm.New()}
 	_, err = f.Restore(t.Context(), m, Requester{}, Options{})
 	require.ErrorIs(t, err, backup.ErrDamaged)
 	require.Nil(t, m.finished)

@@ -70,7 +70,7 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 		return Done{}, errNotExamined
 	}
 	id := backup.NewFileID()
-	log := f.of.Logger.With("restore", id, "file", f.Manifest.FileID)
+	log := f.restorer.Logger.With("restore", id, "file", f.Manifest.FileID)
 	log.Warn("restoring backup", "cluster", f.Manifest.ClusterID, "index", f.Manifest.Index, "madeAt", f.Manifest.MadeAt,
 		"bytes", f.Trailer.Bytes, "caller", requester.Caller.GetName(), "replaces", w.Replace, "force", w.Force)
 	command := func() *fsmpb.Command { return &fsmpb.Command{Caller: requester.Caller, RequestId: requester.RequestID} }
@@ -121,7 +121,7 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		}
 		cmd := command()
 		cmd.Body = fsmpb.BodyOf(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]})
-		switch err := repeat(ctx, p, cmd, partTries); {
+		switch err := proposeWithRetry(ctx, p, cmd, partTries); {
 		case errors.Is(err, node.ErrUnknownOutcome):
 			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not replaced, so the restore
 			// is known to have failed.
@@ -133,13 +133,13 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		sent += int64(n)
 		if time.Since(loggedAt) >= logEvery {
 			loggedAt = time.Now()
-			f.of.Logger.Info("staging backup", "restore", id, "bytes", sent, "of", f.Trailer.Bytes)
+			f.restorer.Logger.Info("staging backup", "restore", id, "bytes", sent, "of", f.Trailer.Bytes)
 		}
 	}
 }
 
-// repeat proposes a part, and proposes it again while the outcome is unknown. That is safe because staging is idempotent.
-func repeat(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) error {
+// proposeWithRetry proposes a part, and proposes it again while the outcome is unknown. That is safe because staging is idempotent.
+func proposeWithRetry(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) error {
 	for {
 		_, err := p.Propose(ctx, cmd)
 		tries--
@@ -217,6 +217,6 @@ func (f *File) abandon(ctx context.Context, p Proposer, command func() *fsmpb.Co
 	cmd := command()
 	cmd.Body = fsmpb.BodyOf(&fsmpb.AbandonRestore{RestoreId: id})
 	if _, err := p.Propose(ctx, cmd); err != nil {
-		f.of.Logger.Warn("cannot remove staged backup", "restore", id, "error", err)
+		f.restorer.Logger.Warn("cannot remove staged backup", "restore", id, "error", err)
 	}
 }

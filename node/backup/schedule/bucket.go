@@ -149,7 +149,7 @@ type fileCredentials struct {
 	seen          reload.Files
 }
 
-const credentialsLife = 5 * time.Minute
+const credentialsLifetime = 5 * time.Minute
 
 // Retrieve implements credentials.Provider.
 func (f *fileCredentials) Retrieve() (credentials.Value, error) {
@@ -171,7 +171,7 @@ func (f *fileCredentials) RetrieveWithCredContext(*credentials.CredContext) (cre
 
 // IsExpired implements credentials.Provider.
 func (f *fileCredentials) IsExpired() bool {
-	return time.Since(f.read) > credentialsLife || f.seen.Changed()
+	return time.Since(f.read) > credentialsLifetime || f.seen.Changed()
 }
 
 // String implements Store.

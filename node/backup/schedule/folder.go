@@ -16,11 +16,11 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// temporary is the prefix of the names of incomplete files.
-const temporary = ".keysteward-backup-"
+// temporaryPrefix is the prefix of the names of incomplete files.
+const temporaryPrefix = ".keysteward-backup-"
 
-// abandoned is how old an incomplete file must be before it is deleted.
-const abandoned = 24 * time.Hour
+// abandonedAfter is how old an incomplete file must be before it is deleted.
+const abandonedAfter = 24 * time.Hour
 
 // Folder stores backups in an existing folder, as files with mode 0600. It never creates the folder, because a missing
 // folder can mean that a disk is not mounted.
@@ -34,7 +34,7 @@ func (f *Folder) String() string { return f.path }
 
 // Put implements Store. It writes a temporary file and renames it.
 func (f *Folder) Put(ctx context.Context, name string, content io.WriterTo) (err error) {
-	out, err := os.CreateTemp(f.path, temporary+"*")
+	out, err := os.CreateTemp(f.path, temporaryPrefix+"*")
 	if err != nil {
 		return diskError(err)
 	}
@@ -81,8 +81,8 @@ func (f *Folder) List(context.Context) ([]Entry, error) {
 		if err != nil || !info.Mode().IsRegular() {
 			continue // The file was deleted in the meantime, or is not a backup.
 		}
-		if strings.HasPrefix(file.Name(), temporary) {
-			if time.Since(info.ModTime()) > abandoned {
+		if strings.HasPrefix(file.Name(), temporaryPrefix) {
+			if time.Since(info.ModTime()) > abandonedAfter {
 				_ = os.Remove(filepath.Join(f.path, file.Name()))
 			}
 			continue

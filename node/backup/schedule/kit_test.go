@@ -215,7 +215,7 @@ func runOn(t *testing.T, cfg Config, view *fsm.View) (s *Schedule, stop func()) 
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.Run(ctx) })
-	running.Go(func() { _ = s.lead(ctx, func() *fsm.View { return view }) })
+	running.Go(func() { _ = s.announceSession(ctx, func() *fsm.View { return view }) })
 	return s, func() { cancel(); running.Wait() }
 }
 

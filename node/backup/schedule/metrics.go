@@ -44,14 +44,14 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	return nil
 }
 
-// counter counts the bytes that are read through it.
-type counter struct {
+// countingReader counts the bytes that are read through it.
+type countingReader struct {
 	in io.Reader
 	n  int64
 }
 
 // Read implements io.Reader.
-func (c *counter) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.in.Read(p)
 	c.n += int64(n)
 	return n, err

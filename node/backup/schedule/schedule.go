@@ -65,10 +65,10 @@ var ErrConfig = errors.New("invalid backup schedule")
 
 // Schedule creates backups while its node leads.
 type Schedule struct {
-	cfg     Config
-	log     *slog.Logger
-	metrics *metrics
-	begun   chan leadership
+	cfg      Config
+	log      *slog.Logger
+	metrics  *metrics
+	sessions chan leadership
 	// unverified has the names of backups that failed verification after they were written. Only the goroutine of Run uses
 	// it.
 	unverified map[string]bool
@@ -112,7 +112,7 @@ func New(cfg Config) (*Schedule, error) {
 		return nil, fmt.Errorf("%w: cannot keep %d backups", ErrConfig, cfg.Keep)
 	}
 	s := &Schedule{
-		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), begun: make(chan leadership), unverified: make(map[string]bool),
+		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), sessions: make(chan leadership), unverified: make(map[string]bool),
 		status: Status{Store: cfg.Store, To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
 	}
 	if s.log == nil {
@@ -133,13 +133,13 @@ func (s *Schedule) Status() Status {
 // because a leadership session cannot end until its controllers return, and a write to a network folder can hang.
 func (s *Schedule) Controller() node.Controller {
 	return node.ControllerFunc("backups", func(ctx context.Context, session *node.Session) error {
-		return s.lead(ctx, session.View)
+		return s.announceSession(ctx, session.View)
 	})
 }
 
-func (s *Schedule) lead(ctx context.Context, view func() *fsm.View) error {
+func (s *Schedule) announceSession(ctx context.Context, view func() *fsm.View) error {
 	select {
-	case s.begun <- leadership{ctx, view}:
+	case s.sessions <- leadership{ctx, view}:
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
@@ -153,10 +153,10 @@ func (s *Schedule) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case o := <-s.begun:
+		case o := <-s.sessions:
 			working, cancel := context.WithCancel(o.ctx)
 			stop := context.AfterFunc(ctx, cancel)
-			s.work(working, o.view) //nolint:contextcheck // ends with the session and with ctx
+			s.runSession(working, o.view) //nolint:contextcheck // ends with the session and with ctx
 			stop()
 			cancel()
 			s.metrics.empty.Set(0)
@@ -165,17 +165,17 @@ func (s *Schedule) Run(ctx context.Context) error {
 	}
 }
 
-func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
+func (s *Schedule) runSession(ctx context.Context, view func() *fsm.View) {
 	start := sessionStart{time.Now(), view().Meta().GetAppliedIndex()}
 	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
 	for ctx.Err() == nil {
-		due, err := s.step(ctx, view(), start)
+		due, err := s.backUpIfDue(ctx, view(), start)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
 			pause := retry.Next()
-			s.failed(err, pause)
+			s.recordFailure(err, pause)
 			due = time.Now().Add(pause)
 		default:
 			s.updateStatus(func(st *Status) {
@@ -192,8 +192,8 @@ func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 	}
 }
 
-// step creates a backup if one is due, and returns when the next backup is due.
-func (s *Schedule) step(ctx context.Context, view *fsm.View, start sessionStart) (due time.Time, err error) {
+// backUpIfDue creates a backup if one is due, and returns when the next backup is due.
+func (s *Schedule) backUpIfDue(ctx context.Context, view *fsm.View, start sessionStart) (due time.Time, err error) {
 	// Skip the backup while the cluster is new. Without a keyring, the cluster cannot authenticate a backup. And if it
 	// replaces a cluster that was lost, a backup of its empty state would become the newest one in the bucket.
 	if view.Secret(fsm.SecretKeyring) == nil || view.IsEmpty() {
@@ -217,15 +217,15 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View, start sessionStart)
 			return due, nil
 		}
 	}
-	made, err := s.createOne(ctx, view, now)
+	created, err := s.createOne(ctx, view, now)
 	if err != nil {
 		return due, err
 	}
 	failpoint.Reach(PointProven)
-	s.Learn(made)
-	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", made.Name, "bytes", made.Bytes,
+	s.Learn(created)
+	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", created.Name, "bytes", created.Bytes,
 		"took", time.Since(now).Round(time.Millisecond))
-	s.prune(ctx, append(all, made), lineage, made.Name, now)
+	s.prune(ctx, append(all, created), lineage, created.Name, now)
 	return now.Add(s.cfg.Every), nil
 }
 
@@ -273,7 +273,7 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 		return 0, err
 	}
 	defer func() { _ = in.Close() }()
-	counted := &counter{in: in}
+	counted := &countingReader{in: in}
 	m, _, err := backup.Verify(counted, b.Key())
 	switch {
 	case err != nil:
@@ -286,14 +286,14 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 
 // prune deletes the oldest backups, so that only Config.Keep remain. It considers only the given [backup.Lineage], which means
 // this cluster's backups since its last restore. If a deletion fails, it is retried after the next backup.
-func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string, now time.Time) {
+func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, created string, now time.Time) {
 	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })
 	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep || s.Status().Ahead != "" {
 		return
 	}
 	for _, e := range list[s.cfg.Keep:] {
-		if e.Name == made {
+		if e.Name == created {
 			// Keep the new backup. It can look old if this node's clock is behind the clocks of earlier leaders.
 			continue
 		}
@@ -319,7 +319,7 @@ func (s *Schedule) Learn(e Entry) {
 	})
 }
 
-func (s *Schedule) failed(err error, retry time.Duration) {
+func (s *Schedule) recordFailure(err error, retry time.Duration) {
 	code := reasonOf(err)
 	s.metrics.failures.WithLabelValues(code).Inc()
 	s.log.Error("scheduled backup failed", "to", s.cfg.Store.String(), "reason", code, "error", err, "again", retry)

@@ -43,10 +43,10 @@ type Store interface {
 
 // ofLineage returns the backups of a [backup.Lineage], newest first.
 func ofLineage(all []Entry, lineage string) []Entry {
-	return matching(all, func(id string) bool { return id == lineage })
+	return filterByLineage(all, func(id string) bool { return id == lineage })
 }
 
-func matching(all []Entry, wanted func(lineage string) bool) []Entry {
+func filterByLineage(all []Entry, wanted func(lineage string) bool) []Entry {
 	var list []Entry
 	for _, e := range all {
 		if id, at, ok := backup.ParseName(e.Name); ok && wanted(id) {
@@ -78,7 +78,7 @@ func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list backups in %s: %w", store, err)
 	}
-	list := matching(all, func(lineage string) bool {
+	list := filterByLineage(all, func(lineage string) bool {
 		return clusterID == AllClusters || lineage == clusterID || strings.HasPrefix(lineage, clusterID+".")
 	})
 	files := make([]File, len(list))

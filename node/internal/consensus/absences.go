@@ -10,29 +10,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// absenceCheck is how often [absences.await] checks whether this node still replicates to the unreachable member.
+// absenceCheck is how often [absenceTracker.await] checks whether this node still replicates to the unreachable member.
 const absenceCheck = 50 * time.Millisecond
 
-// absences lets replication resume quickly when an unreachable member returns. When a replication request fails, the error is
+// absenceTracker lets replication resume quickly when an unreachable member returns. When a replication request fails, the error is
 // withheld from the Raft library until the member answers a heartbeat again.
 //
 // The library doubles its backoff after each failed request, up to 10 s, and successful heartbeats do not reset it. So a
 // member that returns would get no entries for up to 10 s, and nothing could be committed if another member failed during
 // that time. If the library sees only one failure per outage, the backoff stays short.
-type absences struct {
+type absenceTracker struct {
 	// replicates reports whether this node is the leader in the given term and id is still a member.
 	replicates func(id raft.ServerID, term uint64) bool
-	// transferTerm is the last term in which this node began a leadership transfer. In that term, [absences.await] returns at
+	// transferTerm is the last term in which this node began a leadership transfer. In that term, [absenceTracker.await] returns at
 	// once. A blocked replication goroutine would stall the transfer, and the Raft library refuses all commands during a
 	// transfer.
 	transferTerm atomic.Uint64
 	log          *slog.Logger
 
 	mu sync.Mutex
-	// back has a channel for each absent member. It is closed when the member answers a heartbeat.
-	back map[raft.ServerID]chan struct{}
-	// heard has the time at which each member last answered a heartbeat.
-	heard map[raft.ServerID]time.Time
+	// returned has a channel for each absent member. It is closed when the member answers a heartbeat.
+	returned map[raft.ServerID]chan struct{}
+	// answeredAt has the time at which each member last answered a heartbeat.
+	answeredAt map[raft.ServerID]time.Time
 	// logged has the members whose absence was logged.
 	logged map[raft.ServerID]bool
 	// failedTransfers maps a member to the term in which a leadership transfer to it failed. The entry is deleted when
@@ -41,7 +41,7 @@ type absences struct {
 }
 
 // transferFailed records a failed leadership transfer to a member.
-func (a *absences) transferFailed(id raft.ServerID, term uint64) {
+func (a *absenceTracker) transferFailed(id raft.ServerID, term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.failedTransfers == nil {
@@ -51,7 +51,7 @@ func (a *absences) transferFailed(id raft.ServerID, term uint64) {
 }
 
 // replicated records that replication to a member is making progress, which allows leadership transfers to that member again.
-func (a *absences) replicated(id raft.ServerID) {
+func (a *absenceTracker) replicated(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.failedTransfers, id)
@@ -63,14 +63,14 @@ func (a *absences) replicated(id raft.ServerID) {
 // The failed transfer may have left a replication request queued in the Raft library. A second transfer would wait behind
 // that request without a timeout, and the library refuses all commands during a transfer. If the term ended during that wait,
 // the library would keep refusing commands in all later terms.
-func (a *absences) mayTransferTo(id raft.ServerID, term uint64) bool {
+func (a *absenceTracker) mayTransferTo(id raft.ServerID, term uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.failedTransfers[id] != term
 }
 
 // unanswered records that a member has not answered a heartbeat.
-func (a *absences) unanswered(id raft.ServerID, reason error) {
+func (a *absenceTracker) unanswered(id raft.ServerID, reason error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.logged == nil {
@@ -83,32 +83,32 @@ func (a *absences) unanswered(id raft.ServerID, reason error) {
 }
 
 // answered records that a member has answered a heartbeat.
-func (a *absences) answered(id raft.ServerID) {
+func (a *absenceTracker) answered(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.logged[id] {
 		delete(a.logged, id)
 		a.log.Info("member reachable again", "member", id)
 	}
-	if a.heard == nil {
-		a.heard = make(map[raft.ServerID]time.Time)
+	if a.answeredAt == nil {
+		a.answeredAt = make(map[raft.ServerID]time.Time)
 	}
-	a.heard[id] = time.Now()
-	if back, absent := a.back[id]; absent {
+	a.answeredAt[id] = time.Now()
+	if back, absent := a.returned[id]; absent {
 		close(back)
-		delete(a.back, id)
+		delete(a.returned, id)
 	}
 }
 
 // answeredWithin reports whether a member has answered a heartbeat within the given time.
-func (a *absences) answeredWithin(id raft.ServerID, d time.Duration) bool {
+func (a *absenceTracker) answeredWithin(id raft.ServerID, d time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Since(a.heard[id]) < d
+	return time.Since(a.answeredAt[id]) < d
 }
 
 // await returns when the member answers a heartbeat, or when this node stops replicating to it in this term.
-func (a *absences) await(id raft.ServerID, term uint64) {
+func (a *absenceTracker) await(id raft.ServerID, term uint64) {
 	back := a.channelOf(id)
 	for a.transferTerm.Load() != term && a.replicates(id, term) {
 		select {
@@ -119,16 +119,16 @@ func (a *absences) await(id raft.ServerID, term uint64) {
 	}
 }
 
-func (a *absences) channelOf(id raft.ServerID) <-chan struct{} {
+func (a *absenceTracker) channelOf(id raft.ServerID) <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.back == nil {
-		a.back = make(map[raft.ServerID]chan struct{})
+	if a.returned == nil {
+		a.returned = make(map[raft.ServerID]chan struct{})
 	}
-	if a.back[id] == nil {
-		a.back[id] = make(chan struct{})
+	if a.returned[id] == nil {
+		a.returned[id] = make(chan struct{})
 	}
-	return a.back[id]
+	return a.returned[id]
 }
 
 // replicates reports whether this node is the leader in the given term and id is still a member.

@@ -7,18 +7,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// moves overrides the addresses in the Raft configuration for members that were found at a new address. The configuration
+// addressOverrides overrides the addresses in the Raft configuration for members that were found at a new address. The configuration
 // itself cannot change without a leader. An override affects only where this node connects: votes and quorums count IDs, and
 // every connection begins with the ID of its intended recipient.
-type moves struct{ byID sync.Map }
+type addressOverrides struct{ byID sync.Map }
 
-// move is the override for one member. It applies only while the configuration still lists the member at its old address
+// addressOverride is the override for one member. It applies only while the configuration still lists the member at its old address
 // (from).
-type move struct{ from, to raft.ServerAddress }
+type addressOverride struct{ from, to raft.ServerAddress }
 
-func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
+func (m *addressOverrides) address(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
 	v, _ := m.byID.Load(id)
-	if found, ok := v.(move); ok && found.from == stored {
+	if found, ok := v.(addressOverride); ok && found.from == stored {
 		return found.to
 	}
 	return stored
@@ -29,7 +29,7 @@ func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.Server
 func (r *Raft) ForgetOutdatedAddress(s raft.Server) {
 	m := &r.trans.moves
 	v, _ := m.byID.Load(s.ID)
-	if found, ok := v.(move); ok && found.from != s.Address {
+	if found, ok := v.(addressOverride); ok && found.from != s.Address {
 		m.byID.CompareAndDelete(s.ID, found)
 	}
 }
@@ -70,7 +70,7 @@ func (r *Raft) AddressOf(s raft.Server) raft.ServerAddress {
 
 // UseAddress makes this node reach a member at another address, for as long as the configuration has the stored one.
 func (r *Raft) UseAddress(id raft.ServerID, stored, address raft.ServerAddress) {
-	r.trans.moves.byID.Store(id, move{from: stored, to: address})
+	r.trans.moves.byID.Store(id, addressOverride{from: stored, to: address})
 }
 
 func (r *Raft) memberAddresses() []string {

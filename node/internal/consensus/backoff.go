@@ -62,33 +62,33 @@ func (s *slowTerms) observe(now time.Time, term uint64, isSlow bool) int64 {
 }
 
 // adjustPatience needs the mutex.
-func (w *watch) adjustPatience() {
-	l := w.leader
-	workedFor := w.now() - w.leaderSilence() - l.since
+func (d *failureDetector) adjustPatience() {
+	l := d.leader
+	workedFor := d.now() - d.leaderSilence() - l.since
 	// A node that has just returned has missed the start, so it relies on what the leader said.
-	established := l.health.established || workedFor >= establishedAfter*w.timeout
-	silentFromTheStart := l.answered && !established && w.leaderSilence() >= w.lateAfter() && l.refusedSince.IsZero()
-	slowWrites := l.health.disk.steady >= w.slowWrite() || w.symptom() == stalled
-	isSlow := silentFromTheStart || w.leaderDelays() > 0 || slowWrites
-	patience := w.slowTerms.observe(time.Now(), l.term, w.isCurrent() && isSlow)
-	if w.raft.Starved() { // The library's timers cannot tell this node's delays from the leader's.
+	established := l.health.established || workedFor >= establishedAfter*d.timeout
+	silentFromTheStart := l.answered && !established && d.leaderSilence() >= d.lateAfter() && l.refusedSince.IsZero()
+	slowWrites := l.health.disk.steady >= d.slowWriteThreshold() || d.symptom() == stalled
+	isSlow := silentFromTheStart || d.leaderDelays() > 0 || slowWrites
+	patience := d.slowTerms.observe(time.Now(), l.term, d.isCurrent() && isSlow)
+	if d.raft.Starved() { // The library's timers cannot tell this node's delays from the leader's.
 		patience = maxPatience
 	}
-	w.raft.trans.patience.Store(patience)
+	d.raft.trans.patience.Store(patience)
 }
 
 // leadershipEnded lets the other voters stand first for a while: however leadership was lost, this node may have been the cause. If it
 // was lost at once, the term counts as slow, so that a node that keeps losing its lease gets a longer one.
-func (w *watch) leadershipEnded(term uint64, began time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.suspectedAt = time.Now()
-	transferred := w.raft.trans.absences.transferTerm.Load() == term
-	w.slowTerms.observe(time.Now(), term, !transferred && time.Since(began) < 3*w.timeout)
+func (d *failureDetector) leadershipEnded(term uint64, began time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.suspectedAt = time.Now()
+	transferred := d.raft.trans.absences.transferTerm.Load() == term
+	d.slowTerms.observe(time.Now(), term, !transferred && time.Since(began) < 3*d.timeout)
 }
 
-func (w *watch) patiently(timeout time.Duration) time.Duration {
-	return time.Duration(w.slowTerms.patience * int64(timeout))
+func (d *failureDetector) scaleByPatience(timeout time.Duration) time.Duration {
+	return time.Duration(d.slowTerms.patience * int64(timeout))
 }
 
 // Patience returns the factor by which this node lengthens the library's timeouts and its lease because of overload.
@@ -140,12 +140,12 @@ func (r *Raft) hasReachableLeader(term uint64) bool {
 	if r.State() == raft.Leader {
 		return r.servesMajority()
 	}
-	return r.watch.answeredTerm.Load() == term
+	return r.detector.answeredTerm.Load() == term
 }
 
-// storingTime estimates how long an election or a leadership transfer waits for disks. First the candidate and then its voters make
+// electionDiskTime estimates how long an election or a leadership transfer waits for disks. First the candidate and then its voters make
 // two writes, probably on disks like this one.
-func (r *Raft) storingTime() time.Duration {
+func (r *Raft) electionDiskTime() time.Duration {
 	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
 	return min(storing, 3*r.cfg.HeartbeatTimeout)
 }
@@ -168,7 +168,7 @@ func (r *Raft) setRaftTimeouts() {
 	if r.shouldNotLead.Load() {
 		next.ElectionTimeout += (UnfitTimeoutFactor - 1) * r.cfg.ElectionTimeout
 	}
-	next.ElectionTimeout += r.storingTime()
+	next.ElectionTimeout += r.electionDiskTime()
 	if leads { // A leader derives the interval of its heartbeats from this timeout.
 		next.HeartbeatTimeout = r.cfg.HeartbeatTimeout
 	}

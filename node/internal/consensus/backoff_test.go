@@ -173,8 +173,8 @@ func TestStallIsNoticedBeforeItsTick(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		var w processorWaits
 		w.tick(50*time.Millisecond, 0)
-		require.False(t, w.stalledLately())
+		require.False(t, w.stalledRecently())
 		<-time.After(300 * time.Millisecond)
-		require.True(t, w.stalledLately())
+		require.True(t, w.stalledRecently())
 	})
 }

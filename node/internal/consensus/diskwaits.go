@@ -99,28 +99,28 @@ func (w *diskWaits) delay() (d diskDelay) {
 	defer w.mu.Unlock()
 	n := len(w.writes)
 	if n >= 2 && time.Since(w.writes[n-1].ended) < w.heartbeatTimeout {
-		d.steady = w.bothTook(w.writes[n-2], w.writes[n-1])
+		d.steady = w.minDurationOf(w.writes[n-2], w.writes[n-1])
 	}
 	if len(w.pending) > 0 {
 		d.pending = w.timeOf(w.pending[0])
 	}
 	if len(w.pending) > 0 && n >= 1 {
-		d.steady = max(d.steady, w.bothTook(w.writes[n-1], w.pending[0]))
+		d.steady = max(d.steady, w.minDurationOf(w.writes[n-1], w.pending[0]))
 	}
 	return d
 }
 
-// bothTook is 0 for operations that overlap, because a single stall may have delayed both, and for those that are far apart.
-func (w *diskWaits) bothTook(first, second diskOperation) time.Duration {
+// minDurationOf is 0 for operations that overlap, because a single stall may have delayed both, and for those that are far apart.
+func (w *diskWaits) minDurationOf(first, second diskOperation) time.Duration {
 	if between := second.began.Sub(first.ended); between < 0 || between >= 2*w.heartbeatTimeout {
 		return 0
 	}
 	return min(first.took, w.timeOf(second))
 }
 
-// slowestLately covers the last two heartbeat timeouts. A small test write alone would prove too little: the leader may be waiting for a
+// slowestRecentWrite covers the last two heartbeat timeouts. A small test write alone would prove too little: the leader may be waiting for a
 // large entry that is just as slow on this disk.
-func (w *diskWaits) slowestLately() (slowest time.Duration) {
+func (w *diskWaits) slowestRecentWrite() (slowest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, o := range slices.Concat(w.pending, w.peaks) {
@@ -139,12 +139,12 @@ func (w *diskWaits) wroteWithin(d time.Duration) bool {
 
 // provedFaster reports whether a write has just ended, and no recent one has reached the limit.
 func (w *diskWaits) provedFaster(limit time.Duration) bool {
-	return w.wroteWithin(w.heartbeatTimeout/2) && w.slowestLately() < limit
+	return w.wroteWithin(w.heartbeatTimeout/2) && w.slowestRecentWrite() < limit
 }
 
 // needsTest reports whether provedFaster will soon lack nothing but a write.
 func (w *diskWaits) needsTest(limit time.Duration) bool {
-	return w.longest() == 0 && !w.wroteWithin(w.heartbeatTimeout/4) && w.slowestLately() < limit
+	return w.longest() == 0 && !w.wroteWithin(w.heartbeatTimeout/4) && w.slowestRecentWrite() < limit
 }
 
 // typical returns the median time of the last writes.

@@ -22,10 +22,10 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 	began := time.Now()
 	r.leadsSince.Store(&began)
 	defer r.leadsSince.CompareAndSwap(&began, nil)
-	defer r.watch.leadershipEnded(r.CurrentTerm(), began)
+	defer r.detector.leadershipEnded(r.CurrentTerm(), began)
 	timeout := r.cfg.HeartbeatTimeout
 	for ctx.Err() == nil {
-		sleep.UnlessCalled(ctx, max(timeout/ticksPerTimeout, timeout/2-r.waits.longest()), r.toldAbandoned)
+		sleep.UnlessCalled(ctx, max(timeout/ticksPerTimeout, timeout/2-r.waits.longest()), r.abandonSignal)
 		term := r.CurrentTerm()
 		if r.waits.delay().perWrite() < timeout/2 {
 			continue
@@ -36,7 +36,7 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 			continue
 		}
 		r.trans.silenceTerm(term)
-		r.tellToAbandon(term)
+		r.broadcastAbandon(term)
 		r.cfg.Host.GaveWay(term, max(delay.pending, delay.steady))
 		return
 	}
@@ -45,7 +45,7 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 func (r *Raft) noteAbandoned(term uint64) {
 	r.abandonedTerm.Store(term)
 	select {
-	case r.toldAbandoned <- struct{}{}:
+	case r.abandonSignal <- struct{}{}:
 	default:
 	}
 }

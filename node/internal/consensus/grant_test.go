@@ -15,7 +15,7 @@ func TestWhomAVoterPrefers(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := stableLeader(t)
-		w := c.members[1].watch
+		w := c.members[1].detector
 		// The leader's request for a vote can arrive after its first entry. The voter then yields to it for a while.
 		<-time.After(w.timeout)
 		w.mu.Lock()
@@ -49,9 +49,9 @@ func TestLibraryGrantsNoPreVoteDuringAnElectionOrWithoutADisk(t *testing.T) {
 		c, _ := stableLeader(t)
 		m := c.members[1]
 		allows := func() bool {
-			m.watch.mu.Lock()
-			defer m.watch.mu.Unlock()
-			return m.watch.allowsElectionBy("n3")
+			m.detector.mu.Lock()
+			defer m.detector.mu.Unlock()
+			return m.detector.allowsElectionBy("n3")
 		}
 		<-time.After(m.cfg.HeartbeatTimeout)
 		require.True(t, allows())
@@ -77,7 +77,7 @@ func TestVoteIsNotDeniedForLeaderThatIsOverdue(t *testing.T) {
 		m := c.members[1]
 		passesAsTransfer := func() bool {
 			q := &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 3}
-			return !m.watch.intercept(raft.RPC{Command: q}) && q.LeadershipTransfer
+			return !m.detector.intercept(raft.RPC{Command: q}) && q.LeadershipTransfer
 		}
 		require.False(t, passesAsTransfer())
 		c.isolate(m, true)
@@ -156,6 +156,6 @@ func TestStartingVoterDoesNotFindAHealthyLeaderDown(t *testing.T) {
 		require.True(t, answered)
 		require.False(t, answer.Granted)
 		v, _ := verdictIn(answer)
-		require.Equal(t, well, v)
+		require.Equal(t, healthy, v)
 	})
 }

@@ -18,7 +18,7 @@ type pendingHeartbeat struct {
 // heartbeat returns without an answer. That acknowledges no entry and confirms no read.
 func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	pending := t.startHeartbeat(id, to, *q)
-	for !t.isExcused(id) {
+	for !t.mayExtendLease(id) {
 		select {
 		case <-pending.done:
 			*a = pending.response
@@ -30,10 +30,10 @@ func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.A
 	return nil
 }
 
-// isExcused reports whether this node has a reason to extend its lease, and the member has answered within the longer one. A
+// mayExtendLease reports whether this node has a reason to extend its lease, and the member has answered within the longer one. A
 // single stall is such a reason, because the lease would end during the second.
-func (t *transport) isExcused(id raft.ServerID) bool {
-	overloaded := t.patience.Load() > 1 || t.stalledLately()
+func (t *transport) mayExtendLease(id raft.ServerID) bool {
+	overloaded := t.patience.Load() > 1 || t.stalledRecently()
 	return overloaded && t.absences.answeredWithin(id, maxPatience*t.heartbeatTimeout)
 }
 
@@ -53,7 +53,7 @@ func (t *transport) startHeartbeat(id raft.ServerID, to raft.ServerAddress, q ra
 	go func() {
 		defer close(pending.done)
 		defer t.pendingHeartbeats.Delete(key)
-		pending.err = t.NetworkTransport.AppendEntries(id, t.at(id, to), &q, &pending.response)
+		pending.err = t.NetworkTransport.AppendEntries(id, t.dialTarget(id, to), &q, &pending.response)
 		if pending.err == nil {
 			t.absences.answered(id)
 		} else if t.absences.replicates(id, q.Term) {

@@ -58,7 +58,7 @@ func TestHeartbeatsOfTheLibraryAreNeverLate(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		w := c.others(c.leader())[0].watch
+		w := c.others(c.leader())[0].detector
 		last := func() time.Duration {
 			w.mu.Lock()
 			defer w.mu.Unlock()

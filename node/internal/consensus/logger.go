@@ -22,7 +22,7 @@ func NewLogger(to *slog.Logger, leaving func() bool) hclog.Logger {
 
 // replicationFailures are the Raft library's log messages about failed replication to a member. The library repeats them for
 // as long as the member is down, like its messages about failed heartbeats. They are therefore lowered to debug level, and
-// [absences] logs a single line instead.
+// [absenceTracker] logs a single line instead.
 var replicationFailures = []string{
 	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
 }

@@ -26,7 +26,7 @@ type pipeline struct {
 	sentCommit uint64
 }
 
-func (t *transport) watched(to raft.ServerID, p raft.AppendPipeline) *pipeline {
+func (t *transport) newPipeline(to raft.ServerID, p raft.AppendPipeline) *pipeline {
 	ctx, stop := context.WithCancel(context.Background())
 	w := &pipeline{AppendPipeline: p, to: to, trans: t, responses: make(chan raft.AppendFuture), stop: stop}
 	go w.forward(ctx)
@@ -83,8 +83,8 @@ func (p *pipeline) isNeedless(q *raft.AppendEntriesRequest) bool {
 		return false
 	}
 	repeats := len(q.Entries) == 0 && q.LeaderCommitIndex == p.sentCommit
-	sentLately := time.Since(p.sentAt) < p.trans.heartbeatTimeout
-	return repeats && sentLately && p.trans.absences.answeredWithin(p.to, p.trans.heartbeatTimeout/4)
+	sentRecently := time.Since(p.sentAt) < p.trans.heartbeatTimeout
+	return repeats && sentRecently && p.trans.absences.answeredWithin(p.to, p.trans.heartbeatTimeout/4)
 }
 
 // Close implements raft.AppendPipeline.

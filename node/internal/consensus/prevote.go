@@ -10,7 +10,7 @@ import (
 )
 
 // This file has the asking side of the pre-vote that replaces a leader. The answering side is in grant.go, and the states are in
-// watch.go.
+// failuredetector.go.
 
 // Our messages travel as the library's pre-vote requests, with one of these markers in place of the sender's address.
 const (
@@ -33,14 +33,14 @@ const (
 	firstAskPause = 2 * time.Millisecond
 )
 
-// preVote is a node's part in replacing one leader.
-type preVote struct {
+// preVoteState is a node's part in replacing one leader.
+type preVoteState struct {
 	// ballots has the last answer of each other voter.
 	ballots map[raft.ServerID]ballot
 	// competedAt is when this node last asked to be elected, and stoodAt is when it began the election.
 	competedAt, stoodAt time.Time
-	// askedAt is when another voter last asked this node.
-	askedAt time.Time
+	// requestedAt is when another voter last asked this node.
+	requestedAt time.Time
 	// yieldedTo is the last voter that got this node's pre-vote, or asked for its vote.
 	yieldedTo raft.ServerID
 	yieldedAt time.Time
@@ -48,38 +48,40 @@ type preVote struct {
 	rivalAt time.Time
 }
 
-// ballot is a voter's answer to a pre-vote. Its verdict is well if the asking node would be no better.
+// ballot is a voter's answer to a pre-vote. Its verdict is healthy if the asking node would be no better.
 type ballot struct {
 	verdict verdict
 	granted bool
 	at      time.Time
 }
 
-func (w *watch) hasAbandoned() bool { return time.Since(w.leader.abandonedAt) < abandonFor*w.timeout }
+func (d *failureDetector) hasAbandoned() bool {
+	return time.Since(d.leader.abandonedAt) < abandonFor*d.timeout
+}
 
-// holdsLog reports whether this node takes no entries from the leader, so that logs can be compared. A refusal allows that for a
+// isLogFrozen reports whether this node takes no entries from the leader, so that logs can be compared. A refusal allows that for a
 // moment without a majority, which saves a round of pre-votes after a crash.
-func (w *watch) holdsLog() bool { return w.hasAbandoned() || w.wasJustRefused() }
+func (d *failureDetector) isLogFrozen() bool { return d.hasAbandoned() || d.wasJustRefused() }
 
-func (w *watch) wasJustRefused() bool { return time.Since(w.leader.refusedSince) < w.timeout }
+func (d *failureDetector) wasJustRefused() bool { return time.Since(d.leader.refusedSince) < d.timeout }
 
 // awaitsSuccessor bridges the time from the end of wasJustRefused until the leader is abandoned. With one more entry, this node
 // would deny its vote to the candidate that has its pre-vote.
-func (w *watch) awaitsSuccessor() bool { return w.symptom() == refusing && w.yields() }
+func (d *failureDetector) awaitsSuccessor() bool { return d.symptom() == refusing && d.yields() }
 
 // isStanding is true while this node may still be storing its term and vote. It keeps asking, so that the voters keep yielding.
-func (w *watch) isStanding() bool {
-	return time.Since(w.leader.stoodAt) < 2*w.timeout && w.raft.State() == raft.Candidate
+func (d *failureDetector) isStanding() bool {
+	return time.Since(d.leader.stoodAt) < 2*d.timeout && d.raft.State() == raft.Candidate
 }
 
-// keepAsking asks one voter for its pre-vote, and acts on the answers, until the context ends.
-func (w *watch) keepAsking(ctx context.Context, l *watchedLeader, voter raft.Server) {
+// requestPreVotes asks one voter for its pre-vote, and acts on the answers, until the context ends.
+func (d *failureDetector) requestPreVotes(ctx context.Context, l *watchedLeader, voter raft.Server) {
 	for ctx.Err() == nil {
-		q, pause := w.nextRequest(l, voter, w.raft.cfg.Host.MayStand())
+		q, pause := d.nextRequest(l, voter, d.raft.cfg.Host.MayStand())
 		if q != nil {
-			b := w.ask(ctx, voter, q)
-			if cause := w.count(l, voter, b); cause != well {
-				w.stand(context.WithoutCancel(ctx), l, cause)
+			b := d.requestPreVote(ctx, voter, q)
+			if cause := d.recordBallot(l, voter, b); cause != healthy {
+				d.startElection(context.WithoutCancel(ctx), l, cause)
 			}
 		}
 		_ = sleep.For(ctx, pause)
@@ -88,23 +90,23 @@ func (w *watch) keepAsking(ctx context.Context, l *watchedLeader, voter raft.Ser
 
 // nextRequest returns the pre-vote to send, if any, and the pause after it. Until it is this node's turn, the request names an empty
 // log, so that the voter answers with its verdict but grants nothing.
-func (w *watch) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) (q *raft.RequestPreVoteRequest, pause time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *failureDetector) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) (q *raft.RequestPreVoteRequest, pause time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	unchangedFor := min(time.Since(l.downSince), time.Since(l.abandonedAt))
-	pause = max(firstAskPause, min(unchangedFor/8, w.timeout/ticksPerTimeout))
+	pause = max(firstAskPause, min(unchangedFor/8, d.timeout/ticksPerTimeout))
 	p := l.voters[voter.ID]
-	unreachable := p != nil && w.now()-p.answers.last >= w.silentAfter()
-	competes := w.isStanding() || w.hasTurn(mayStand)
+	unreachable := p != nil && d.now()-p.answers.last >= d.silentAfter()
+	competes := d.isStanding() || d.hasTurn(mayStand)
 	// A node that cannot lead must not make the others abandon the leader.
-	mayAsk := mayStand || competes || w.holdsLog()
-	if l != w.leader || unreachable || !mayAsk {
+	mayAsk := mayStand || competes || d.isLogFrozen()
+	if l != d.leader || unreachable || !mayAsk {
 		return nil, pause
 	}
-	q = w.raft.markedRequest(leaderDownAddress, l.term+1)
+	q = d.raft.markedRequest(leaderDownAddress, l.term+1)
 	if competes {
 		l.competedAt = time.Now()
-		last := w.lastEntry()
+		last := d.lastEntry()
 		q.LastLogTerm = last.term
 		q.LastLogIndex = last.index
 	}
@@ -113,79 +115,79 @@ func (w *watch) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) 
 
 // hasTurn reports whether this node may ask to be elected. One that cannot lead comes last. It wins only if its log is the newest,
 // and then transfers leadership.
-func (w *watch) hasTurn(mayStand bool) bool {
-	l := w.leader
-	voters, _ := w.raft.otherVoters(l.server.ID)
+func (d *failureDetector) hasTurn(mayStand bool) bool {
+	l := d.leader
+	voters, _ := d.raft.otherVoters(l.server.ID)
 	var wait time.Duration
 	for _, s := range voters {
-		if string(s.ID) < w.raft.cfg.ID {
+		if string(s.ID) < d.raft.cfg.ID {
 			wait += rankDelay
 		}
 	}
-	if time.Since(w.suspectedAt) < suspectFor*w.timeout {
+	if time.Since(d.suspectedAt) < suspectFor*d.timeout {
 		wait += suspectRanks * rankDelay
 	}
-	slowDisk := w.raft.waits.typical() >= w.timeout/2
-	if !mayStand || w.raft.shouldNotLead.Load() || slowDisk {
-		wait += w.timeout / 2
+	slowDisk := d.raft.waits.typical() >= d.timeout/2
+	if !mayStand || d.raft.shouldNotLead.Load() || slowDisk {
+		wait += d.timeout / 2
 	}
 	heldSince := l.abandonedAt
-	if w.wasJustRefused() {
+	if d.wasJustRefused() {
 		heldSince = l.refusedSince
 	}
 	// A node that reaches no majority must not keep the pre-votes that another one needs.
-	canWin := time.Since(l.downSince) < w.timeout/2 || w.majorityAgrees()
-	return w.holdsLog() && time.Since(heldSince) >= wait && canWin && !w.yields()
+	canWin := time.Since(l.downSince) < d.timeout/2 || d.majorityAgrees()
+	return d.isLogFrozen() && time.Since(heldSince) >= wait && canWin && !d.yields()
 }
 
-func (w *watch) ask(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {
-	ctx, cancel := context.WithTimeout(ctx, 2*w.timeout)
+func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {
+	ctx, cancel := context.WithTimeout(ctx, 2*d.timeout)
 	defer cancel()
-	a, answered := w.raft.send(ctx, voter, q)
-	b := ballot{verdict: well, granted: a.Granted}
+	a, answered := d.raft.send(ctx, voter, q)
+	b := ballot{verdict: healthy, granted: a.Granted}
 	if v, has := verdictIn(a); has {
 		b.verdict = v
 	} else if answered {
-		b.verdict = w.verdictOfReleased(ctx, voter, q.Term-1, a.Granted)
+		b.verdict = d.verdictOfReleased(ctx, voter, q.Term-1, a.Granted)
 	}
 	b.at = time.Now()
 	return b
 }
 
-// count records a ballot, and abandons the leader if a majority has found it down. If this node is to stand now, count returns why,
-// and otherwise well.
-func (w *watch) count(l *watchedLeader, voter raft.Server, b ballot) (cause verdict) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// recordBallot records a ballot, and abandons the leader if a majority has found it down. If this node is to stand now, count returns why,
+// and otherwise healthy.
+func (d *failureDetector) recordBallot(l *watchedLeader, voter raft.Server, b ballot) (cause verdict) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	l.ballots[voter.ID] = b
-	if l != w.leader || !w.isCurrent() || !l.stoodAt.IsZero() || w.verdict() == well {
-		return well
+	if l != d.leader || !d.isCurrent() || !l.stoodAt.IsZero() || d.verdict() == healthy {
+		return healthy
 	}
-	granted := w.majority(func(b ballot) bool { return b.granted })
-	if granted && w.holdsLog() && !w.yields() {
+	granted := d.majority(func(b ballot) bool { return b.granted })
+	if granted && d.isLogFrozen() && !d.yields() {
 		l.stoodAt = time.Now()
-		if w.verdict() == refusing && w.majority(func(b ballot) bool { return b.verdict == refusing }) {
+		if d.verdict() == refusing && d.majority(func(b ballot) bool { return b.verdict == refusing }) {
 			return refusing
 		}
 		return abandoned
 	}
-	if !w.holdsLog() && w.majorityAgrees() {
-		w.abandon(l.term)
+	if !d.isLogFrozen() && d.majorityAgrees() {
+		d.abandon(l.term)
 	}
-	return well
+	return healthy
 }
 
-func (w *watch) majorityAgrees() bool {
-	return w.majority(func(b ballot) bool { return b.verdict != well })
+func (d *failureDetector) majorityAgrees() bool {
+	return d.majority(func(b ballot) bool { return b.verdict != healthy })
 }
 
 // majority reports whether this node and the voters with such a recent ballot are a majority.
-func (w *watch) majority(counts func(ballot) bool) bool {
-	voters, quorum := w.raft.otherVoters(w.leader.server.ID)
+func (d *failureDetector) majority(counts func(ballot) bool) bool {
+	voters, quorum := d.raft.otherVoters(d.leader.server.ID)
 	n := 1
 	for _, s := range voters {
-		b := w.leader.ballots[s.ID]
-		if time.Since(b.at) < w.yieldTime() && counts(b) {
+		b := d.leader.ballots[s.ID]
+		if time.Since(b.at) < d.yieldTime() && counts(b) {
 			n++
 		}
 	}
@@ -193,24 +195,24 @@ func (w *watch) majority(counts func(ballot) bool) bool {
 }
 
 // abandon begins to reject the leader of a term. Each node passes the message on once, because the first may not reach all.
-func (w *watch) abandon(term uint64) {
-	if term != w.leader.term || w.hasAbandoned() {
+func (d *failureDetector) abandon(term uint64) {
+	if term != d.leader.term || d.hasAbandoned() {
 		return
 	}
-	w.raft.log.Debug("abandoning leader", "leader", w.leader.server.ID, "term", term, "seen", w.symptom())
-	if w.symptom() == stalled {
-		w.raft.log.Warn("leader commits nothing: replacing it", "leader", w.leader.server.ID, "waited", w.leader.health.commitWait)
+	d.raft.log.Debug("abandoning leader", "leader", d.leader.server.ID, "term", term, "seen", d.symptom())
+	if d.symptom() == stalled {
+		d.raft.log.Warn("leader commits nothing: replacing it", "leader", d.leader.server.ID, "waited", d.leader.health.commitWait)
 	}
-	w.leader.abandonedAt = time.Now()
-	w.raft.tellToAbandon(term)
-	w.reviewSoon()
+	d.leader.abandonedAt = time.Now()
+	d.raft.broadcastAbandon(term)
+	d.reviewSoon()
 }
 
-// stand makes Raft begin an election at once, without its own pre-votes. Only a follower can be told that. Raft may have become a
+// startElection makes Raft begin an election at once, without its own pre-votes. Only a follower can be told that. Raft may have become a
 // candidate by its own timeout, so it first gets a heartbeat in the leader's name.
-func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
-	r := w.raft
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, cause verdict) {
+	r := d.raft
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.server.ID), Addr: []byte(l.server.Address)}
 	handled := r.trans.inject(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term})
@@ -219,7 +221,7 @@ func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
 		return
 	}
 	if !follows {
-		w.withdraw(l)
+		d.withdrawCandidacy(l)
 		return
 	}
 	r.trans.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: header})
@@ -231,15 +233,15 @@ func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
 	}
 }
 
-// withdraw lets a node whose election has not begun ask again, or support another voter. Otherwise it could block all elections: if
+// withdrawCandidacy lets a node whose election has not begun ask again, or support another voter. Otherwise it could block all elections: if
 // Raft still waits for the votes of an earlier attempt, the heartbeat leaves it a candidate that denies the library's pre-votes too.
-func (w *watch) withdraw(l *watchedLeader) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *failureDetector) withdrawCandidacy(l *watchedLeader) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	l.stoodAt = time.Time{}
 }
 
-func (r *Raft) tellToAbandon(term uint64) {
+func (r *Raft) broadcastAbandon(term uint64) {
 	voters, _ := r.otherVoters("")
 	for _, s := range voters {
 		r.startRequest(s, r.markedRequest(abandonAddress, term))

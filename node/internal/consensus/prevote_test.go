@@ -25,15 +25,15 @@ func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
 		term := winner.CurrentTerm()
 		require.Equal(t, term, loser.CurrentTerm())
 
-		w := loser.watch
+		w := loser.detector
 		w.mu.Lock()
-		w.follow(term, raft.Server{ID: raft.ServerID(winner.cfg.ID), Address: raft.ServerAddress(winner.address)})
+		w.watchLeader(term, raft.Server{ID: raft.ServerID(winner.cfg.ID), Address: raft.ServerAddress(winner.address)})
 		l := w.leader
 		l.abandonedAt = time.Now()
 		w.mu.Unlock()
-		cause := w.count(l, raft.Server{ID: raft.ServerID(third.cfg.ID)}, ballot{verdict: abandoned, granted: true, at: time.Now()})
+		cause := w.recordBallot(l, raft.Server{ID: raft.ServerID(third.cfg.ID)}, ballot{verdict: abandoned, granted: true, at: time.Now()})
 		require.Equal(t, abandoned, cause)
-		w.stand(t.Context(), l, cause)
+		w.startElection(t.Context(), l, cause)
 		require.Equal(t, raft.Candidate, loser.State())
 		require.Equal(t, term, loser.CurrentTerm(), "the library has let it stand again")
 

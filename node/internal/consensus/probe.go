@@ -117,8 +117,8 @@ func (r *Raft) ownHealth() health {
 	return health{disk: r.waits.delay(), servesMinority: !r.servesMajority(), established: established, commitWait: r.ownCommitWait()}
 }
 
-// probed is what the probes of one member have shown. The mutex of the [watch] guards all but server.
-type probed struct {
+// probeState is what the probes of one member have shown. The mutex of the [failureDetector] guards all but server.
+type probeState struct {
 	server raft.Server
 	// Until answered is true, answers has the time from which the silence counts.
 	answers  arrivals
@@ -129,41 +129,41 @@ type probed struct {
 }
 
 // probe keeps probing a member until the context ends.
-func (w *watch) probe(ctx context.Context, p *probed) {
+func (d *failureDetector) probe(ctx context.Context, p *probeState) {
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	closePrevious := func() {}
 	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; {
-		conn, err := w.connect(ctx, p)
+		conn, err := d.connect(ctx, p)
 		if err != nil {
-			pause = min(pause+w.timeout/ticksPerTimeout, w.timeout/2)
-			w.explainFailure(ctx, p, err)
+			pause = min(pause+d.timeout/ticksPerTimeout, d.timeout/2)
+			d.explainFailure(ctx, p, err)
 			continue
 		}
 		pause = 0
 		closePrevious()
-		open, closeIt := context.WithTimeout(ctx, 2*renewAfter*w.timeout)
+		open, closeIt := context.WithTimeout(ctx, 2*renewAfter*d.timeout)
 		closePrevious = closeIt
 		context.AfterFunc(open, func() { _ = conn.Close() })
 		connections.Go(func() {
 			defer closeIt()
-			w.probeOn(conn, p)
+			d.probeOn(conn, p)
 		})
-		_ = sleep.For(open, renewAfter*w.timeout)
+		_ = sleep.For(open, renewAfter*d.timeout)
 	}
 }
 
 // connect returns a connection on which the member has answered a probe.
-func (w *watch) connect(ctx context.Context, p *probed) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, renewAfter*w.timeout)
+func (d *failureDetector) connect(ctx context.Context, p *probeState) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, renewAfter*d.timeout)
 	defer cancel()
-	conn, err := w.raft.cfg.Link.DialTerms(ctx, p.server)
+	conn, err := d.raft.cfg.Link.DialTerms(ctx, p.server)
 	if err != nil {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	// The previous connection is still open, so probeServed would count twice.
-	if _, err := w.exchange(conn, p, probePlain); err != nil {
+	if _, err := d.exchange(conn, p, probePlain); err != nil {
 		_ = conn.Close()
 		return nil, errors.Join(err, ctx.Err())
 	}
@@ -171,25 +171,25 @@ func (w *watch) connect(ctx context.Context, p *probed) (net.Conn, error) {
 }
 
 // explainFailure finds out whether a connection has failed because the port refuses it, or because the member knows no probes.
-func (w *watch) explainFailure(ctx context.Context, p *probed, failure error) {
+func (d *failureDetector) explainFailure(ctx context.Context, p *probeState, failure error) {
 	timedOut := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, os.ErrDeadlineExceeded)
-	refused := !timedOut && w.raft.cfg.Link.Refuses(ctx, string(p.server.Address))
-	w.noteFailure(p, refused)
+	refused := !timedOut && d.raft.cfg.Link.Refuses(ctx, string(p.server.Address))
+	d.noteFailure(p, refused)
 	if !timedOut && !refused {
-		w.probeFirstRelease(ctx, p)
+		d.probeFirstRelease(ctx, p)
 	}
 }
 
 // probeOn probes until the connection fails.
-func (w *watch) probeOn(conn net.Conn, p *probed) {
+func (d *failureDetector) probeOn(conn net.Conn, p *probeState) {
 	for {
-		next := time.Now().Add(w.timeout / probesPerTimeout)
-		h, err := w.exchange(conn, p, w.questionFor(p))
+		next := time.Now().Add(d.timeout / probesPerTimeout)
+		h, err := d.exchange(conn, p, d.questionFor(p))
 		if err != nil {
 			return
 		}
 		pause := time.Until(next)
-		if untilTooSlow := w.timeout - h.disk.pending; untilTooSlow > 0 {
+		if untilTooSlow := d.timeout - h.disk.pending; untilTooSlow > 0 {
 			pause = min(pause, untilTooSlow)
 		}
 		// Reading during the pause notices at once that the member's process has ended.
@@ -201,7 +201,7 @@ func (w *watch) probeOn(conn net.Conn, p *probed) {
 	}
 }
 
-func (w *watch) exchange(conn net.Conn, p *probed, question byte) (health, error) {
+func (d *failureDetector) exchange(conn net.Conn, p *probeState, question byte) (health, error) {
 	if _, err := conn.Write([]byte{question}); err != nil {
 		return health{}, err
 	}
@@ -210,52 +210,52 @@ func (w *watch) exchange(conn net.Conn, p *probed, question byte) (health, error
 		return health{}, err
 	}
 	h := decodeHealth(answer)
-	w.noteAnswer(p, h)
+	d.noteAnswer(p, h)
 	return h, nil
 }
 
-func (w *watch) questionFor(p *probed) byte {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	canStore := w.raft.waits.delay().perWrite() < w.slowWrite()
-	if p == w.leader.probed && w.symptom() == well && canStore && w.raft.isVoter() {
+func (d *failureDetector) questionFor(p *probeState) byte {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	canStore := d.raft.waits.delay().perWrite() < d.slowWriteThreshold()
+	if p == d.leader.probeState && d.symptom() == healthy && canStore && d.raft.isVoter() {
 		return probeServed
 	}
 	return probePlain
 }
 
-func (w *watch) noteAnswer(p *probed, h health) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := w.now()
+func (d *failureDetector) noteAnswer(p *probeState, h health) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := d.now()
 	if !p.answered { // The time for connecting is no delay.
 		p.answers.last = now
 	}
-	w.noteArrival(&p.answers)
+	d.noteArrival(&p.answers)
 	p.answered = true
 	p.health = h
 	p.refusedSince = time.Time{}
-	if p == w.leader.probed {
-		w.answeredTerm.Store(w.leader.term)
+	if p == d.leader.probeState {
+		d.answeredTerm.Store(d.leader.term)
 	}
-	if p == w.leader.probed && !h.servesMinority {
-		w.leader.servedMajority = now
+	if p == d.leader.probeState && !h.servesMinority {
+		d.leader.servedMajority = now
 	}
-	if p == w.leader.probed && h.commitWait < w.timeout {
-		w.raft.trans.inflow.noteCommits()
+	if p == d.leader.probeState && h.commitWait < d.timeout {
+		d.raft.trans.inflow.noteCommits()
 	}
-	if h.disk.perWrite() >= w.slowWrite()/2 {
-		w.reviewSoon()
+	if h.disk.perWrite() >= d.slowWriteThreshold()/2 {
+		d.reviewSoon()
 	}
 }
 
-func (w *watch) noteFailure(p *probed, refused bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *failureDetector) noteFailure(p *probeState, refused bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if !refused {
 		p.refusedSince = time.Time{}
 	} else if p.refusedSince.IsZero() {
 		p.refusedSince = time.Now()
-		w.reviewSoon()
+		d.reviewSoon()
 	}
 }

@@ -51,8 +51,8 @@ func (d *recentDelays) tick() {
 
 func (d *recentDelays) repeated() bool { return d.previous > 0 }
 
-// keepTime makes the ticks by which this node measures its own delays and the leader's, until the context ends.
-func (r *Raft) keepTime(ctx context.Context) {
+// runTicker makes the ticks by which this node measures its own delays and the leader's, until the context ends.
+func (r *Raft) runTicker(ctx context.Context) {
 	interval := r.cfg.HeartbeatTimeout / ticksPerTimeout
 	r.processor.tick(interval, 0)
 	for last := time.Now(); sleep.For(ctx, interval-time.Since(last)) == nil; {
@@ -60,7 +60,7 @@ func (r *Raft) keepTime(ctx context.Context) {
 		last = time.Now()
 		r.processor.tick(interval, delay)
 		r.ownCommitWait()
-		r.watch.reviewSoon()
+		r.detector.reviewSoon()
 		r.setRaftTimeouts()
 		r.cfg.Host.WaitedForProcessor(delay)
 	}
@@ -126,8 +126,8 @@ func (w *processorWaits) starved() bool {
 	return w.stalls.repeated()
 }
 
-// stalledLately reports whether this process has stalled within lateWindow, even if no tick has recorded that yet.
-func (w *processorWaits) stalledLately() bool {
+// stalledRecently reports whether this process has stalled within lateWindow, even if no tick has recorded that yet.
+func (w *processorWaits) stalledRecently() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	overdue := !w.tickedAt.IsZero() && time.Since(w.tickedAt) > (1+stallTicks)*w.interval

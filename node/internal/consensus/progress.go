@@ -40,7 +40,7 @@ func (r *Raft) CommitWait() time.Duration {
 	if r.State() == raft.Leader {
 		return r.ownCommitWait()
 	}
-	w := r.watch
+	w := r.detector
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.isCurrent() {
@@ -51,14 +51,14 @@ func (r *Raft) CommitWait() time.Duration {
 
 // withoutProgress returns how long the leader has neither committed its entries nor brought more of them to this node. It needs
 // the mutex.
-func (w *watch) withoutProgress() time.Duration {
-	return min(w.leader.health.commitWait, w.raft.trans.inflow.idle())
+func (d *failureDetector) withoutProgress() time.Duration {
+	return min(d.leader.health.commitWait, d.raft.trans.inflow.idle())
 }
 
 // stalledAfter is how long a leader may make no progress. That outlasts two retransmissions of a lost packet. It leaves a signing
 // request time for the election, also if this node lacks processor time or has doubled its patience once.
-func (w *watch) stalledAfter() time.Duration {
-	return w.silentAfter() + max(2*w.timeout, w.patiently(w.timeout))
+func (d *failureDetector) stalledAfter() time.Duration {
+	return d.silentAfter() + max(2*d.timeout, d.scaleByPatience(d.timeout))
 }
 
 // smallRequest is a size in bytes that no heartbeat reaches.

@@ -89,14 +89,14 @@ type Raft struct {
 	reloading sync.Mutex
 	backoff   backoff
 
-	watch   *watch
-	served  servedVoters
-	commits commitProgress
+	detector *failureDetector
+	served   servedVoters
+	commits  commitProgress
 	// leadsSince is nil unless this node leads.
 	leadsSince atomic.Pointer[time.Time]
-	// abandonedTerm is the last term whose leader another voter has abandoned. toldAbandoned signals such a message.
+	// abandonedTerm is the last term whose leader another voter has abandoned. abandonSignal signals such a message.
 	abandonedTerm atomic.Uint64
-	toldAbandoned chan struct{}
+	abandonSignal chan struct{}
 	// testWrites carries a leader's questions about this node's disk; see released.go.
 	testWrites chan raft.RPC
 }
@@ -113,17 +113,17 @@ const (
 func New(cfg Config) (_ *Raft, err error) {
 	r := &Raft{
 		cfg: cfg, log: cfg.Logger,
-		served: servedVoters{byConn: map[net.Conn]time.Time{}}, toldAbandoned: make(chan struct{}, 1), testWrites: make(chan raft.RPC),
+		served: servedVoters{byConn: map[net.Conn]time.Time{}}, abandonSignal: make(chan struct{}, 1), testWrites: make(chan raft.RPC),
 	}
 	r.waits = &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout, processor: &r.processor}
-	r.watch = newWatch(r)
+	r.detector = newFailureDetector(r)
 	r.timedLog = timedLog{cfg.Log, r.waits}
 	r.entries = r.newBackgroundLog()
 	r.cache = newLogCache(r.entries)
 	r.stable = &stableStore{VoteStore: cfg.Stable, log: r.entries, waits: r.waits}
-	r.trans = newTransport(cfg, r.waits, r.watch.intercept)
-	r.trans.stalledLately = r.processor.stalledLately
-	r.trans.isOvertaken = r.watch.isOvertaken
+	r.trans = newTransport(cfg, r.waits, r.detector.intercept)
+	r.trans.stalledRecently = r.processor.stalledRecently
+	r.trans.isOvertaken = r.detector.isOvertaken
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
 	config := r.raftConfig()
@@ -142,7 +142,7 @@ func New(cfg Config) (_ *Raft, err error) {
 // Run watches the leader and this process until the context ends. Without it, only the library's timeouts begin elections.
 func (r *Raft) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	for _, work := range []func(context.Context){r.watch.run, r.watchRole, r.keepTime, r.answerTestWrites} {
+	for _, work := range []func(context.Context){r.detector.run, r.watchRole, r.runTicker, r.answerTestWrites} {
 		running.Go(func() { work(ctx) })
 	}
 	running.Wait()

@@ -21,27 +21,27 @@ const (
 )
 
 // verdictOfReleased finds out the verdict of a voter that has answered a pre-vote without one.
-func (w *watch) verdictOfReleased(ctx context.Context, voter raft.Server, term uint64, granted bool) verdict {
+func (d *failureDetector) verdictOfReleased(ctx context.Context, voter raft.Server, term uint64, granted bool) verdict {
 	if granted {
 		return refusing // It may also have abandoned the leader, but it does not say that.
 	}
-	if a, _ := w.raft.send(ctx, voter, w.raft.markedRequest(doubtAddress, term)); a.Granted {
+	if a, _ := d.raft.send(ctx, voter, d.raft.markedRequest(doubtAddress, term)); a.Granted {
 		return silent
 	}
-	return well
+	return healthy
 }
 
 // probeFirstRelease probes a member of version 0.1.0, which closes connections of the term protocol, with pre-votes for term 0. It
 // returns when one fails, or if the member should know that protocol.
-func (w *watch) probeFirstRelease(ctx context.Context, p *probed) {
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, w.timeout/4) {
-		asking, cancel := context.WithTimeout(ctx, renewAfter*w.timeout)
-		a, answered := w.raft.send(asking, p.server, w.raft.markedRequest(doubtAddress, 0))
+func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/4) {
+		asking, cancel := context.WithTimeout(ctx, renewAfter*d.timeout)
+		a, answered := d.raft.send(asking, p.server, d.raft.markedRequest(doubtAddress, 0))
 		cancel()
 		if _, isNewer := verdictIn(a); isNewer || !answered {
 			return
 		}
-		w.noteAnswer(p, health{})
+		d.noteAnswer(p, health{})
 	}
 }
 
@@ -80,7 +80,7 @@ func (r *Raft) queueTestWrite(rpc raft.RPC) {
 	select {
 	case r.testWrites <- rpc:
 	default: // The previous test write has not ended.
-		respond(rpc, well, false)
+		respond(rpc, healthy, false)
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *Raft) answerTestWrites(ctx context.Context) {
 			if r.waits.needsTest(limit) {
 				_ = r.timedLog.TestWrite() // The log store reports any error.
 			}
-			respond(rpc, well, r.waits.provedFaster(limit))
+			respond(rpc, healthy, r.waits.provedFaster(limit))
 		}
 	}
 }

@@ -74,13 +74,13 @@ func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
 		released.actAsReleased(testWriteAddress, doubtAddress)
 		eventually(t, "the leader would not give way", func() bool { return leader.releasedCanReplace(t.Context(), term) })
 		eventually(t, "the doubt is not found", func() bool {
-			return leader.watch.ask(t.Context(), released.server(), leader.markedRequest(leaderDownAddress, term+1)).verdict == silent
+			return leader.detector.requestPreVote(t.Context(), released.server(), leader.markedRequest(leaderDownAddress, term+1)).verdict == silent
 		})
 
-		p := leader.watch.newProbed(released.server())
+		p := leader.detector.newProbeState(released.server())
 		ctx, cancel := context.WithTimeout(t.Context(), 10*rafttest.HeartbeatTimeout)
 		defer cancel()
-		leader.watch.probe(ctx, p)
+		leader.detector.probe(ctx, p)
 		require.True(t, p.answered)
 		require.Zero(t, p.refusedSince, "an unknown protocol is no refusal")
 		require.Empty(t, p.answers.gaps)

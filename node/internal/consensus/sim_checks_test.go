@@ -53,7 +53,7 @@ func (p *phase) checkReplacements() error {
 	return nil
 }
 
-// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps passing leadership on, and may
+// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps transferring leadership, and may
 // get it back. These terms are its own decision. A large entry that a path loses is a new fault each time.
 func (p *phase) checkTerms() error {
 	if p.newTerms() > fewTerms+2*(p.transfers.Load()+p.largeEntriesAtRisk()) {

@@ -76,7 +76,7 @@ func (m *simMember) await(left func(*phase) time.Duration) {
 		}
 		select {
 		case <-time.After(wait):
-		case <-p.over:
+		case <-p.finished:
 		}
 	}
 }

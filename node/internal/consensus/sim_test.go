@@ -59,7 +59,7 @@ type phase struct {
 
 	previous     *phase
 	began, ended time.Time
-	over         chan struct{}
+	finished     chan struct{}
 	// samples has the state of the cluster at the start, and then every askEvery.
 	samples []sample
 	// candidates counts the members that have stood against a silent or slow leader.
@@ -128,7 +128,7 @@ func newSimulation(t *testing.T, size int) *simulation {
 		s.byAddress[address] = m
 		first.Servers = append(first.Servers, m.server)
 	}
-	s.phase.Store(&phase{conditions: conditions{size: size}, over: make(chan struct{})})
+	s.phase.Store(&phase{conditions: conditions{size: size}, finished: make(chan struct{})})
 	s.beginPhase(repair)
 	require.NoError(t, s.members[0].process.Load().BootstrapCluster(first).Error())
 	eventually(t, "no first leader", func() bool { return s.sample().leader >= 0 })
@@ -138,7 +138,7 @@ func newSimulation(t *testing.T, size int) *simulation {
 func (s *simulation) beginPhase(apply change) *phase {
 	previous := s.phase.Load()
 	now := s.sample()
-	p := &phase{conditions: previous.conditions, previous: previous, began: now.at, over: make(chan struct{}), samples: []sample{now}}
+	p := &phase{conditions: previous.conditions, previous: previous, began: now.at, finished: make(chan struct{}), samples: []sample{now}}
 	var roles []int
 	for position := range s.members {
 		roles = append(roles, (max(now.leader, 0)+position)%len(s.members))
@@ -147,7 +147,7 @@ func (s *simulation) beginPhase(apply change) *phase {
 	apply(&p.conditions, roles)
 	fmt.Fprintf(s.trace, "%s %v\n", p.began.Format("04:05.000"), &p.conditions)
 	s.phase.Store(p)
-	close(previous.over)
+	close(previous.finished)
 	var stopping sync.WaitGroup
 	for _, m := range s.members {
 		runs := m.process.Load() != nil

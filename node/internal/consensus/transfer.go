@@ -11,7 +11,7 @@ var (
 	errLateTransfer  = errors.New("another leader was elected before the transfer arrived")
 )
 
-// TransferTo transfers leadership to a voter. It refuses a transfer that could block the library: see [absences.mayTransferTo].
+// TransferTo transfers leadership to a voter. It refuses a transfer that could block the library: see [absenceTracker.mayTransferTo].
 func (r *Raft) TransferTo(to raft.Server) error {
 	absences := &r.trans.absences
 	term := r.CurrentTerm()

@@ -27,10 +27,10 @@ const (
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It notes whether entries still arrive: see [inflow].
-//   - It shows each request to the [watch], which may answer it in Raft's place.
+//   - It shows each request to the [failureDetector], which may answer it in Raft's place.
 //   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
 //   - It extends the lease of a leader that lacks processor time: see lease.go.
-//   - It resumes replication as soon as an absent member answers again: see [absences].
+//   - It resumes replication as soon as an absent member answers again: see [absenceTracker].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
 	*raft.NetworkTransport
@@ -38,8 +38,8 @@ type transport struct {
 	closed   chan struct{}
 	once     sync.Once
 	running  sync.WaitGroup
-	moves    moves
-	absences absences
+	moves    addressOverrides
+	absences absenceTracker
 	inflow   *inflow
 	// intercept reports whether it has answered a request. It does not block.
 	intercept func(raft.RPC) bool
@@ -54,7 +54,7 @@ type transport struct {
 	// patience is the factor by which this node lengthens its timeouts (backoff.go).
 	patience atomic.Int64
 	// These fields extend a leader's lease (lease.go). pendingHeartbeats has at most one entry for each member and term.
-	stalledLately     func() bool
+	stalledRecently   func() bool
 	pendingHeartbeats sync.Map
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
@@ -88,11 +88,11 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = cfg.Logger
 	t.patience.Store(1)
-	t.stalledLately = func() bool { return false }
+	t.stalledRecently = func() bool { return false }
 	return t
 }
 
-// serve begins to take the requests of other members. They wait until then, because the watch needs the running library, and none
+// serve begins to take the requests of other members. They wait until then, because the failure detector needs the running library, and none
 // may pass it unseen.
 func (t *transport) serve() { t.running.Go(t.forward) }
 
@@ -199,8 +199,8 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// at returns the dial target for a member, in the form ID@ADDRESS, with the member's present address.
-func (t *transport) at(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
+// dialTarget returns the dial target for a member, in the form ID@ADDRESS, with the member's present address.
+func (t *transport) dialTarget(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
 }
 
@@ -212,11 +212,11 @@ func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := t.NetworkTransport.AppendEntriesPipeline(id, t.at(id, to))
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, t.dialTarget(id, to))
 	if err != nil {
 		return nil, err
 	}
-	return t.watched(id, p), nil
+	return t.newPipeline(id, p), nil
 }
 
 // AppendEntries implements raft.Transport.
@@ -230,7 +230,7 @@ func (t *transport) AppendEntries(
 	if isHeartbeat(q) {
 		return t.heartbeat(id, to, q, a)
 	}
-	if err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a); err != nil {
+	if err := t.NetworkTransport.AppendEntries(id, t.dialTarget(id, to), q, a); err != nil {
 		t.absences.await(id, q.Term)
 		return err
 	}
@@ -248,7 +248,7 @@ func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	err := t.NetworkTransport.RequestVote(id, t.at(id, to), q, a)
+	err := t.NetworkTransport.RequestVote(id, t.dialTarget(id, to), q, a)
 	if err == nil { // A new leader's lease can then be extended before its first heartbeat is answered.
 		t.absences.answered(id)
 	}
@@ -260,7 +260,7 @@ func (t *transport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
 ) error {
 	sent := time.Now()
-	err := t.NetworkTransport.RequestPreVote(id, t.at(id, to), q, a)
+	err := t.NetworkTransport.RequestPreVote(id, t.dialTarget(id, to), q, a)
 	a.Granted = a.Granted && !t.isOvertaken(q, sent)
 	return err
 }
@@ -272,7 +272,7 @@ func (t *transport) InstallSnapshot(
 	if t.isSilenced(q.Term) {
 		return errGaveWay
 	}
-	return t.NetworkTransport.InstallSnapshot(id, t.at(id, to), q, a, data)
+	return t.NetworkTransport.InstallSnapshot(id, t.dialTarget(id, to), q, a, data)
 }
 
 // TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library takes no entries until it returns,
@@ -281,7 +281,7 @@ func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.
 	var response raft.TimeoutNowResponse
 	done := make(chan error, 1)
 	// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
-	go func() { done <- t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, &response) }()
+	go func() { done <- t.NetworkTransport.TimeoutNow(id, t.dialTarget(id, to), q, &response) }()
 	select {
 	case err := <-done:
 		*a = response

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// This file answers one question: would the leader decide this node's request in time? The methods of [watch] in it need its mutex.
+// This file answers one question: would the leader decide this node's request in time? The methods of [failureDetector] in it need its mutex.
 
 // verdict says why the leader is down for one follower.
 type verdict string
 
 const (
-	well verdict = "well"
+	healthy verdict = "well"
 	// refusing means that the leader's port refuses connections.
 	refusing verdict = "refusing"
 	// silent means that answers to probes, or heartbeats, have stopped.
@@ -20,8 +20,8 @@ const (
 	slow verdict = "slow"
 	// stalled means that the leader's entries wait, and neither are committed nor arrive here (progress.go).
 	stalled verdict = "stalled"
-	// servingFew means that the leader serves this node, but no majority.
-	servingFew verdict = "serving a minority"
+	// servingMinority means that the leader serves this node, but no majority.
+	servingMinority verdict = "serving a minority"
 	// abandoned means that a majority has found the leader down.
 	abandoned verdict = "abandoned"
 )
@@ -41,22 +41,22 @@ type arrivals struct {
 // gap is an interval without a message. ownStalls is how long this node did not run in it.
 type gap struct{ ended, length, ownStalls time.Duration }
 
-func (w *watch) noteArrival(a *arrivals) {
-	now := w.now()
-	stalled := w.raft.processor.stalled()
-	a.gaps = slices.DeleteFunc(a.gaps, func(g gap) bool { return now-g.ended >= maxPatience*lateWindow*w.timeout })
-	if length := now - a.last; length >= w.timeout/2 {
+func (d *failureDetector) noteArrival(a *arrivals) {
+	now := d.now()
+	stalled := d.raft.processor.stalled()
+	a.gaps = slices.DeleteFunc(a.gaps, func(g gap) bool { return now-g.ended >= maxPatience*lateWindow*d.timeout })
+	if length := now - a.last; length >= d.timeout/2 {
 		a.gaps = append(a.gaps, gap{ended: now, length: length, ownStalls: stalled - a.stalled})
 	}
 	a.last = now
 	a.stalled = stalled
 }
 
-// delays counts the late messages within lateWindow.
-func (w *watch) delays(a *arrivals) (n int) {
-	since := w.now() - lateWindow*w.patiently(w.timeout)
+// countDelays counts the late messages within lateWindow.
+func (d *failureDetector) countDelays(a *arrivals) (n int) {
+	since := d.now() - lateWindow*d.scaleByPatience(d.timeout)
 	for _, g := range a.gaps {
-		if g.ended > since && w.isLate(g) {
+		if g.ended > since && d.isLate(g) {
 			n++
 		}
 	}
@@ -64,97 +64,97 @@ func (w *watch) delays(a *arrivals) (n int) {
 }
 
 // isLate reports whether a gap reaches lateAfter, or lasts a timeout (times the patience) even without this node's own stalls.
-func (w *watch) isLate(g gap) bool {
-	return g.length >= w.lateAfter() || g.length-g.ownStalls >= w.patiently(w.timeout)
+func (d *failureDetector) isLate(g gap) bool {
+	return g.length >= d.lateAfter() || g.length-g.ownStalls >= d.scaleByPatience(d.timeout)
 }
 
 // lateAfter is the time from which a message is late, whoever has caused the delay. It is longer on a node that lacks processor time.
-func (w *watch) lateAfter() time.Duration {
-	if w.raft.Starved() {
-		return w.silentAfter()
+func (d *failureDetector) lateAfter() time.Duration {
+	if d.raft.Starved() {
+		return d.silentAfter()
 	}
-	return w.silentAfter() / 2
+	return d.silentAfter() / 2
 }
 
-// slowWrite does not grow with patience, because a signing request can wait for six writes in a row.
-func (w *watch) slowWrite() time.Duration { return w.timeout / 2 }
+// slowWriteThreshold does not grow with patience, because a signing request can wait for six writes in a row.
+func (d *failureDetector) slowWriteThreshold() time.Duration { return d.timeout / 2 }
 
-func (w *watch) silentAfter() time.Duration {
-	if w.raft.Starved() {
-		return max(w.patiently(w.timeout), 2*w.timeout)
+func (d *failureDetector) silentAfter() time.Duration {
+	if d.raft.Starved() {
+		return max(d.scaleByPatience(d.timeout), 2*d.timeout)
 	}
-	return w.patiently(w.timeout)
+	return d.scaleByPatience(d.timeout)
 }
 
-func (w *watch) leaderSilence() time.Duration {
-	return w.now() - min(w.leader.answers.last, w.leader.heartbeats.last)
+func (d *failureDetector) leaderSilence() time.Duration {
+	return d.now() - min(d.leader.answers.last, d.leader.heartbeats.last)
 }
 
-func (w *watch) leaderDelays() int {
-	return max(w.delays(&w.leader.answers), w.delays(&w.leader.heartbeats))
+func (d *failureDetector) leaderDelays() int {
+	return max(d.countDelays(&d.leader.answers), d.countDelays(&d.leader.heartbeats))
 }
 
 // symptom returns what this node sees of the leader, whether or not an election would help.
-func (w *watch) symptom() verdict {
+func (d *failureDetector) symptom() verdict {
 	switch {
-	case !w.leader.refusedSince.IsZero():
+	case !d.leader.refusedSince.IsZero():
 		return refusing
-	case w.leaderSilence() >= w.silentAfter():
+	case d.leaderSilence() >= d.silentAfter():
 		return silent
-	case w.leaderDelays() >= 2, w.leader.health.disk.perWrite() >= w.slowWrite():
+	case d.leaderDelays() >= 2, d.leader.health.disk.perWrite() >= d.slowWriteThreshold():
 		return slow
-	case w.withoutProgress() >= w.stalledAfter():
+	case d.withoutProgress() >= d.stalledAfter():
 		return stalled
 	}
-	return well
+	return healthy
 }
 
-// verdict is well unless the leader is down and this node could help another one to do better.
-func (w *watch) verdict() verdict {
-	seen := w.symptom()
+// verdict is healthy unless the leader is down and this node could help another one to do better.
+func (d *failureDetector) verdict() verdict {
+	seen := d.symptom()
 	mayBeOwnDisk := seen == slow || seen == stalled
 	switch {
-	case w.leader.term == 0, w.raft.waits.delay().pending >= w.silentAfter():
-		return well
-	case w.hasAbandoned() && seen != refusing:
+	case d.leader.term == 0, d.raft.waits.delay().pending >= d.silentAfter():
+		return healthy
+	case d.hasAbandoned() && seen != refusing:
 		return abandoned
-	case mayBeOwnDisk && !w.raft.waits.provedFaster(w.fastWrite()):
-		return well
-	case seen == well && w.servesFew():
-		return servingFew
+	case mayBeOwnDisk && !d.raft.waits.provedFaster(d.fastWriteThreshold()):
+		return healthy
+	case seen == healthy && d.servesMinority():
+		return servingMinority
 	}
 	return seen
 }
 
-func (w *watch) servesFew() bool {
-	lasting := w.now()-w.leader.servedMajority >= 2*w.silentAfter()
-	return lasting && w.raft.waits.slowestLately() < w.fastWrite()
+func (d *failureDetector) servesMinority() bool {
+	lasting := d.now()-d.leader.servedMajority >= 2*d.silentAfter()
+	return lasting && d.raft.waits.slowestRecentWrite() < d.fastWriteThreshold()
 }
 
-// fastWrite is the time that this node's writes must stay below, if it is to hold slowness against the leader.
-func (w *watch) fastWrite() time.Duration {
-	return max(w.timeout, w.leader.health.disk.perWrite()) / 2
+// fastWriteThreshold is the time that this node's writes must stay below, if it is to hold slowness against the leader.
+func (d *failureDetector) fastWriteThreshold() time.Duration {
+	return max(d.timeout, d.leader.health.disk.perWrite()) / 2
 }
 
 // doubts reports whether the leader is halfway to being down.
-func (w *watch) doubts() bool {
-	overdue := w.leaderSilence() >= w.silentAfter()/2
-	return overdue || w.looksSlow() || w.symptom() != well || w.hasAbandoned()
+func (d *failureDetector) doubts() bool {
+	overdue := d.leaderSilence() >= d.silentAfter()/2
+	return overdue || d.mayBeSlow() || d.symptom() != healthy || d.hasAbandoned()
 }
 
-func (w *watch) looksSlow() bool {
-	halfStalled := w.withoutProgress() >= w.stalledAfter()/2
-	return halfStalled || w.leaderDelays() > 0 || w.leader.health.disk.perWrite() >= w.slowWrite()/2
+func (d *failureDetector) mayBeSlow() bool {
+	halfStalled := d.withoutProgress() >= d.stalledAfter()/2
+	return halfStalled || d.leaderDelays() > 0 || d.leader.health.disk.perWrite() >= d.slowWriteThreshold()/2
 }
 
-// passes applies the test of the leader to a voter that would replace it.
-func (w *watch) passes(p *probed) bool {
+// isFitSuccessor applies the test of the leader to a voter that would replace it.
+func (d *failureDetector) isFitSuccessor(p *probeState) bool {
 	if p == nil || !p.answered || !p.refusedSince.IsZero() {
 		return false
 	}
 	// Any member that answers is better than no leader, but only a prompt one is better than a slow leader.
-	if w.verdict() == slow && w.delays(&p.answers) > 0 {
+	if d.verdict() == slow && d.countDelays(&p.answers) > 0 {
 		return false
 	}
-	return w.now()-p.answers.last < w.silentAfter() && p.health.disk.pending < w.silentAfter()
+	return d.now()-p.answers.last < d.silentAfter() && p.health.disk.pending < d.silentAfter()
 }

@@ -20,7 +20,7 @@ import (
 // that has a log but is not a member: it shows whether the node has yet to join or was removed.
 const clusterFile = "cluster"
 
-const joiningWord = " joining"
+const joiningMarker = " joining"
 
 // clusterRecord is the content of the cluster file.
 type clusterRecord struct {
@@ -42,12 +42,12 @@ func (f *Folder) readCluster() error {
 	if err != nil {
 		return fmt.Errorf("read the node's cluster: %w", err)
 	}
-	text, joining := strings.CutSuffix(strings.TrimSpace(string(b)), joiningWord)
+	text, joining := strings.CutSuffix(strings.TrimSpace(string(b)), joiningMarker)
 	if !clusterIDText.MatchString(text) {
 		return fmt.Errorf("%w: %s: %w", ErrDamaged, path, errClusterID)
 	}
-	f.belongs.cluster = text
-	f.belongs.joining = joining
+	f.cluster.cluster = text
+	f.cluster.joining = joining
 	return nil
 }
 
@@ -64,7 +64,7 @@ func (f *Folder) RecordCluster(clusterID string) error { return f.writeCluster(c
 
 // writeCluster writes the cluster file if its content changes.
 func (f *Folder) writeCluster(cluster string, joining bool) error {
-	b := &f.belongs
+	b := &f.cluster
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.cluster == cluster && b.joining == joining {
@@ -78,7 +78,7 @@ func (f *Folder) writeCluster(cluster string, joining bool) error {
 	path := filepath.Join(f.path, clusterFile)
 	text := cluster + "\n"
 	if joining {
-		text = cluster + joiningWord + "\n"
+		text = cluster + joiningMarker + "\n"
 	}
 	var err error
 	if cluster == "" {
@@ -99,7 +99,7 @@ func (f *Folder) writeCluster(cluster string, joining bool) error {
 
 // Cluster returns the ID of the cluster that the node belongs to or is joining.
 func (f *Folder) Cluster() (cluster string, joining bool) {
-	f.belongs.mu.Lock()
-	defer f.belongs.mu.Unlock()
-	return f.belongs.cluster, f.belongs.joining
+	f.cluster.mu.Lock()
+	defer f.cluster.mu.Unlock()
+	return f.cluster.cluster, f.cluster.joining
 }

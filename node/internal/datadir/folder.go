@@ -33,8 +33,8 @@ type Folder struct {
 	nodeID string
 	// held keeps the folder's permanent files open. One of them is the lock file, so closing them unlocks the folder.
 	held *heldFiles
-	// belongs records which cluster the node belongs to.
-	belongs clusterRecord
+	// cluster records which cluster the node belongs to.
+	cluster clusterRecord
 	restore reportedRestore
 }
 
@@ -66,7 +66,7 @@ func Open(path, name string) (_ *Folder, err error) {
 	// The ID is read again, because the previous holder of the lock may have created it.
 	id, err := readID(path, name)
 	if err == nil && id == "" {
-		id, err = mintID(path, name)
+		id, err = newNodeID(path, name)
 	}
 	if err != nil {
 		return nil, err

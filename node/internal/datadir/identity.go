@@ -80,7 +80,7 @@ func checkNew(path string) error {
 
 const suffixBytes = 4
 
-func mintID(path, name string) (string, error) {
+func newNodeID(path, name string) (string, error) {
 	suffix := make([]byte, suffixBytes)
 	_, _ = rand.Read(suffix) // Read never fails.
 	id := name + "-" + hex.EncodeToString(suffix)

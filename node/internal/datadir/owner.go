@@ -40,12 +40,12 @@ func withOwnerFor(err error, euid int) error {
 		return err
 	}
 	path := failed.Path
-	owner, cannot := ownerOf(path)
-	for cannot != nil && path != filepath.Dir(path) {
+	owner, ownerErr := ownerOf(path)
+	for ownerErr != nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
-		owner, cannot = ownerOf(path)
+		owner, ownerErr = ownerOf(path)
 	}
-	if cannot != nil || owner == euid {
+	if ownerErr != nil || owner == euid {
 		return err
 	}
 	return fmt.Errorf("%w: %s belongs to uid %d, this process runs as uid %d. Run it as that user, "+

@@ -20,7 +20,7 @@ func TestRecoverOnlyAsTheOwner(t *testing.T) {
 	require.ErrorContains(t, err, "Repeat as that user")
 }
 
-func TestVerifyTellsWhoseAFileIs(t *testing.T) {
+func TestVerifyReportsTheOwnerOfAFile(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
 	denied := &fs.PathError{Op: "open", Path: filepath.Join(path, "gone", "x"), Err: fs.ErrPermission}

@@ -52,10 +52,10 @@ func (s snapshotStore) Create(
 	if err != nil {
 		return nil, err
 	}
-	return &summedSink{SnapshotSink: sink, folder: filepath.Join(s.folder, sink.ID())}, nil
+	return &checksumSink{SnapshotSink: sink, folder: filepath.Join(s.folder, sink.ID())}, nil
 }
 
-type summedSink struct {
+type checksumSink struct {
 	raft.SnapshotSink
 
 	folder string
@@ -64,13 +64,13 @@ type summedSink struct {
 }
 
 // Cancel implements raft.SnapshotSink.
-func (s *summedSink) Cancel() error {
+func (s *checksumSink) Cancel() error {
 	s.ended = true
 	return s.SnapshotSink.Cancel()
 }
 
 // Close implements raft.SnapshotSink.
-func (s *summedSink) Close() error {
+func (s *checksumSink) Close() error {
 	if s.ended {
 		return nil
 	}

@@ -39,9 +39,9 @@ func MeasureSpace(folder string) (Space, error) {
 // Disk measures the free space of the data folder. It is a prometheus.Collector, and safe
 // for concurrent use.
 type Disk struct {
-	folder string
-	min    int64
-	ask    func(folder string) (Space, error)
+	folder  string
+	min     int64
+	measure func(folder string) (Space, error)
 
 	mu   sync.Mutex
 	last Space
@@ -58,7 +58,7 @@ var (
 // NewDisk measures the free space of a folder with the given function. minFree is the number of bytes that must be free: 0 is the
 // default, and a negative number requires nothing.
 func NewDisk(folder string, minFree int64, measure func(folder string) (Space, error)) *Disk {
-	d := &Disk{folder: folder, min: minFree, ask: measure}
+	d := &Disk{folder: folder, min: minFree, measure: measure}
 	d.Refresh()
 	return d
 }
@@ -77,7 +77,7 @@ func (d *Disk) required(all uint64) uint64 {
 // Refresh measures the free space. Once the disk is low on space, it counts as healthy again only when the free space
 // exceeds the minimum by an eighth. This keeps small writes from toggling the state.
 func (d *Disk) Refresh() {
-	s, err := d.ask(d.folder)
+	s, err := d.measure(d.folder)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.err = err

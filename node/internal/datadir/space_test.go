@@ -15,7 +15,7 @@ func TestFreeSpaceIsWatched(t *testing.T) {
 		min         int64
 		free, all   uint64
 		low         bool
-		wellAgainAt uint64
+		recoveredAt uint64
 	}{
 		"large disk":            {0, 256 * mib, 100 << 30, false, 0},
 		"large and nearly full": {0, 256*mib - 1, 100 << 30, true, 288 * mib},
@@ -40,7 +40,7 @@ func TestFreeSpaceIsWatched(t *testing.T) {
 				return
 			}
 			require.Contains(t, detail, "disk of /d is nearly full")
-			have.Free = tc.wellAgainAt - 1
+			have.Free = tc.recoveredAt - 1
 			d.Refresh()
 			require.True(t, d.IsLow(), "not to and fro")
 			failure = errors.New("no answer")
@@ -49,7 +49,7 @@ func TestFreeSpaceIsWatched(t *testing.T) {
 			_, detail = d.Condition()
 			require.Equal(t, "no answer", detail)
 			failure = nil
-			have.Free = tc.wellAgainAt
+			have.Free = tc.recoveredAt
 			d.Refresh()
 			ok, _ = d.Condition()
 			require.True(t, ok)

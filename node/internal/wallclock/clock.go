@@ -65,9 +65,9 @@ type Clock struct {
 // reading is one sample of a voter's wall clock: showed is the voter's time, and at is this node's monotonic time at that
 // moment. Both are zero if the voter did not answer.
 type reading struct {
-	voter      string
-	showed, at time.Time
-	confirmed  bool
+	voter         string
+	voterTime, at time.Time
+	confirmed     bool
 }
 
 func newClock(wall func() time.Time, read func(context.Context) []reading, log *slog.Logger) *Clock {
@@ -141,7 +141,7 @@ func (c *Clock) Run(ctx context.Context) {
 	}
 }
 
-func agree(a, b time.Time) bool { return a.Sub(b).Abs() <= Tolerance }
+func clocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= Tolerance }
 
 // Check returns an error while this node's wall clock differs from the agreed time.
 func (c *Clock) Check() error { return checkOffset(c.Offset()) }

@@ -45,7 +45,7 @@ func (w *wallClocks) others(context.Context) []reading {
 		list[i].voter = strconv.Itoa(i)
 		if offset != down {
 			list[i].at = time.Now()
-			list[i].showed = time.Now().Add(offset)
+			list[i].voterTime = time.Now().Add(offset)
 		}
 	}
 	return list
@@ -107,6 +107,6 @@ func TestClockOfAMemberWithoutThePathIsRead(t *testing.T) {
 	defer older.Close()
 	require.Eventually(t, func() bool {
 		r := readClock(t.Context(), older.Client(), older.Listener.Addr().String())
-		return !r.at.IsZero() && agree(r.showed, r.at)
+		return !r.at.IsZero() && clocksAgree(r.voterTime, r.at)
 	}, time.Minute, time.Millisecond)
 }

@@ -29,7 +29,7 @@ type ballot struct {
 func (b ballot) supports(origin time.Time) bool {
 	agreeing := 0
 	for _, v := range b.votes {
-		if agree(v.origin, origin) {
+		if clocksAgree(v.origin, origin) {
 			agreeing++
 		}
 	}
@@ -48,7 +48,7 @@ func (b ballot) decide(median time.Time) (origin time.Time, decided bool) {
 		}
 	}
 	slices.SortFunc(confirmed, time.Time.Compare)
-	if b.voters > 1 && len(confirmed) > 0 && agree(confirmed[0], confirmed[len(confirmed)-1]) {
+	if b.voters > 1 && len(confirmed) > 0 && clocksAgree(confirmed[0], confirmed[len(confirmed)-1]) {
 		return confirmed[0], true
 	}
 	return median, false
@@ -59,7 +59,7 @@ func (c *Clock) compare(readings []reading) {
 	wall := c.wall()
 	now := time.Now()
 	own := c.originOf(wall, now)
-	jumped := !agree(own, c.steady)
+	jumped := !clocksAgree(own, c.steady)
 	if !jumped || now.Sub(c.steadyAt) >= acceptJumpAfter {
 		c.steady = own
 		c.steadyAt = now
@@ -70,14 +70,14 @@ func (c *Clock) compare(readings []reading) {
 	median := c.median()
 	// Prefer this node's clock if it agrees, because it is more exact than a remote reading. This also accepts a jump at once if
 	// the majority confirms it.
-	if agree(own, median) || b.supports(own) {
+	if clocksAgree(own, median) || b.supports(own) {
 		median = own
 		c.steady = own
 		c.steadyAt = now
 	}
 	origin, decided := b.decide(median)
 	result := &verdict{origin: origin, decided: decided}
-	if outvoted := decided && !agree(own, origin); !outvoted {
+	if outvoted := decided && !clocksAgree(own, origin); !outvoted {
 		result.confirmed = wasConfirmed || b.supports(own)
 		result.suspects = c.suspectsAmong(readings, own, b)
 	}
@@ -92,7 +92,7 @@ func (c *Clock) remember(readings []reading) {
 	others := make(map[string]vote, len(readings))
 	for _, r := range readings {
 		if !r.at.IsZero() {
-			others[r.voter] = vote{c.originOf(r.showed, r.at), r.confirmed}
+			others[r.voter] = vote{c.originOf(r.voterTime, r.at), r.confirmed}
 		} else if last, known := c.others[r.voter]; known {
 			others[r.voter] = last
 		}
@@ -113,7 +113,7 @@ func (c *Clock) suspectsAmong(readings []reading, own time.Time, b ballot) map[s
 	suspects := make(map[string]time.Duration)
 	for _, r := range readings {
 		origin := c.others[r.voter].origin
-		if !r.at.IsZero() && !agree(origin, own) && !b.supports(origin) {
+		if !r.at.IsZero() && !clocksAgree(origin, own) && !b.supports(origin) {
 			suspects[r.voter] = origin.Sub(own)
 		}
 	}

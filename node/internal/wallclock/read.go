@@ -40,14 +40,14 @@ func readClocks(ctx context.Context, client *http.Client, voters map[string]stri
 		return nil
 	}
 	readings := make([]reading, len(voters))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, id := range slices.Collect(maps.Keys(voters)) {
-		asked.Go(func() {
+		requests.Go(func() {
 			readings[i] = readClock(ctx, client, voters[id])
 			readings[i].voter = id
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	return readings
 }
 
@@ -73,5 +73,5 @@ func readClock(ctx context.Context, client *http.Client, address string) reading
 		return reading{}
 	}
 	// The header is rounded down to a second.
-	return reading{showed: showed.Add(time.Second / 2), at: began.Add(took / 2), confirmed: response.Header.Get(confirmedHeader) != ""}
+	return reading{voterTime: showed.Add(time.Second / 2), at: began.Add(took / 2), confirmed: response.Header.Get(confirmedHeader) != ""}
 }

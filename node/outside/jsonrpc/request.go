@@ -70,7 +70,7 @@ func (c *Client) request(ctx context.Context, calls []rpc.BatchElem, asBatch boo
 		if err != nil {
 			return err
 		}
-		return store(responses, unanswered, a.Secrets)
+		return storeResponses(responses, unanswered, a.Secrets)
 	})
 }
 
@@ -94,9 +94,9 @@ func (c *Client) decode(a outside.Answer) ([]response, error) {
 	return nil, refusalFor("not a JSON-RPC response: "+a.Secrets.Reason(text), 0)
 }
 
-// store gives each call its response. It returns a refusal if a call got none, or got an error that is about the request rather
+// storeResponses gives each call its response. It returns a refusal if a call got none, or got an error that is about the request rather
 // than the call.
-func store(responses []response, unanswered map[string]*rpc.BatchElem, secrets outside.Secrets) error {
+func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, secrets outside.Secrets) error {
 	var firstError, ofRequest *outside.Refusal
 	several := len(unanswered) > 1
 	for _, r := range responses {

@@ -29,7 +29,7 @@ type edit struct{ file, from, to string }
 
 const consensus = "node/internal/consensus/"
 
-var ignoreStalls = edit{consensus + "verdict.go", "case w.withoutProgress() >= w.stalledAfter():", "case false:"}
+var ignoreStalls = edit{consensus + "verdict.go", "case d.withoutProgress() >= d.stalledAfter():", "case false:"}
 
 var builds = []build{
 	{name: "intact-faults", phase: faults},
@@ -70,8 +70,8 @@ var builds = []build{
 		{"fsm/key_release.go", "a.GetProof() != nil && (a.GetFreeAtMs() <=", "a.GetProof() == nil || (a.GetFreeAtMs() <="},
 	}},
 	{name: "pays-for-offered", phase: faults, expected: "paid for offered key", edits: []edit{{
-		"fsm/key_spare.go", "k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)",
-		"k := cmp.Or(lowest[*fsmpb.Key](w.txn, tableKeys, indexOffered), lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated))",
+		"fsm/key_spare.go", "k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)",
+		"k := cmp.Or(lowestRow[*fsmpb.Key](w.txn, tableKeys, indexOffered), lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated))",
 	}}},
 	{name: "any-holder-signs", phase: faults, expected: "signed for a pod without it", edits: []edit{
 		{"fsm/key_gate.go", "case !isHeldBy(k, p):\n\t\treturn refuseSignerNotHolder", "case false:\n\t\treturn refuseSignerNotHolder"},
@@ -104,7 +104,7 @@ var builds = []build{
 		name: "leader-never-gives-way", phase: duties, only: "frozen-disk,hung-log", expected: "missed duty .*(disk of n. frozen|stalls by 1h)",
 		edits: []edit{
 			{consensus + "giveway.go", "if !replaceable ||", "if true || !replaceable ||"},
-			{consensus + "verdict.go", ", w.leader.health.disk.perWrite() >= w.slowWrite():", ":"},
+			{consensus + "verdict.go", ", d.leader.health.disk.perWrite() >= d.slowWriteThreshold():", ":"},
 			ignoreStalls,
 		},
 	},

@@ -32,9 +32,9 @@ const (
 
 	indexBytes = 8
 	sumBytes   = 4
-	// headBytes is the size of the header before the data of an entry. The header holds the term, the append time (Unix time in
+	// headerBytes is the size of the header before the data of an entry. The header holds the term, the append time (Unix time in
 	// nanoseconds), the type and the checksum.
-	headBytes = 8 + 8 + 1 + sumBytes
+	headerBytes = 8 + 8 + 1 + sumBytes
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -56,14 +56,14 @@ func putEntry(key, value []byte, l *raft.Log) {
 	}
 	binary.BigEndian.PutUint64(value[8:], at)
 	value[16] = byte(l.Type)
-	copy(value[headBytes:], l.Data)
-	binary.BigEndian.PutUint32(value[headBytes-sumBytes:], entrySum(key, value))
+	copy(value[headerBytes:], l.Data)
+	binary.BigEndian.PutUint32(value[headerBytes-sumBytes:], entrySum(key, value))
 }
 
 // entrySum returns the checksum of an entry. It covers the key and all of the value except the checksum field.
 func entrySum(key, value []byte) uint32 {
-	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value[:headBytes-sumBytes])
-	return crc32.Update(sum, castagnoli, value[headBytes:])
+	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value[:headerBytes-sumBytes])
+	return crc32.Update(sum, castagnoli, value[headerBytes:])
 }
 
 // readEntry decodes and copies an entry.
@@ -71,7 +71,7 @@ func readEntry(key, value []byte, l *raft.Log) error {
 	if err := checkEntry(key, value, l); err != nil {
 		return err
 	}
-	l.Data = append([]byte(nil), value[headBytes:]...)
+	l.Data = append([]byte(nil), value[headerBytes:]...)
 	return nil
 }
 
@@ -81,10 +81,10 @@ func checkEntry(key, value []byte, l *raft.Log) error {
 		return fmt.Errorf("%w: invalid log key %x", ErrDamaged, key)
 	}
 	index := binary.BigEndian.Uint64(key[1:])
-	if len(value) < headBytes {
+	if len(value) < headerBytes {
 		return fmt.Errorf("%w: log entry %d has only %d bytes", ErrDamaged, index, len(value))
 	}
-	if binary.BigEndian.Uint32(value[headBytes-sumBytes:]) != entrySum(key, value) {
+	if binary.BigEndian.Uint32(value[headerBytes-sumBytes:]) != entrySum(key, value) {
 		return fmt.Errorf("%w: log entry %d does not match its checksum", ErrDamaged, index)
 	}
 	*l = raft.Log{Index: index, Term: binary.BigEndian.Uint64(value), Type: raft.LogType(value[16])}

@@ -49,7 +49,7 @@ func writeEmpty(disk vfs.FS, path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	closed := recovered(db.Close)
+	closed := catchPanic(db.Close)
 	err = errors.Join(failed.failure(), closed)
 	if err != nil {
 		return err

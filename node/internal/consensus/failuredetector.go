@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// watch decides when a follower begins an election. It probes the leader (probe.go), reaches a verdict (verdict.go), and gathers a
+// failureDetector decides when a follower begins an election. It probes the leader (probe.go), reaches a verdict (verdict.go), and gathers a
 // majority of such verdicts (prevote.go). T stands for the heartbeat timeout.
 //
 // With respect to the leader of one term, a follower is in one of these states:
@@ -26,7 +26,7 @@ import (
 //
 // The transitions are:
 //
-//	content ↔ doubting       The leader is halfway to being down, or is well again.
+//	content ↔ doubting       The leader is halfway to being down, or is healthy again.
 //	doubting ↔ asking        The verdict changes. A heartbeat alone does not change it.
 //	asking → abandoning      A majority of all voters shares the verdict, and can dial this node, which then tells all voters.
 //	any → abandoning         Another voter tells it that.
@@ -43,7 +43,7 @@ import (
 //     If that election fails, the library's timeouts begin the next (backoff.go).
 //
 // Raft's safety depends on none of this: a rejected request is like a lost one, and the result is an ordinary election.
-type watch struct {
+type failureDetector struct {
 	raft    *Raft
 	timeout time.Duration
 	wake    chan struct{}
@@ -61,9 +61,9 @@ type watch struct {
 
 // watchedLeader is all that a node knows about the leader of one term. Durations in it are times of [processorWaits.now].
 type watchedLeader struct {
-	// The server of probed is empty if this node has only heard of the term from another follower.
-	*probed
-	preVote
+	// The server of probeState is empty if this node has only heard of the term from another follower.
+	*probeState
+	preVoteState
 
 	term       uint64
 	since      time.Duration
@@ -71,44 +71,44 @@ type watchedLeader struct {
 	// servedMajority is when the leader last said that it serves a majority.
 	servedMajority time.Duration
 	// voters has the other voters, while they are probed.
-	voters map[raft.ServerID]*probed
-	// downSince is zero while the verdict is well.
+	voters map[raft.ServerID]*probeState
+	// downSince is zero while the verdict is healthy.
 	downSince   time.Time
 	abandonedAt time.Time
 }
 
-func newWatch(r *Raft) *watch {
-	w := &watch{raft: r, timeout: r.cfg.HeartbeatTimeout, wake: make(chan struct{}, 1)}
+func newFailureDetector(r *Raft) *failureDetector {
+	w := &failureDetector{raft: r, timeout: r.cfg.HeartbeatTimeout, wake: make(chan struct{}, 1)}
 	w.slowTerms = slowTerms{heartbeatTimeout: w.timeout, patience: 1}
-	w.follow(0, raft.Server{})
+	w.watchLeader(0, raft.Server{})
 	return w
 }
 
-func (w *watch) now() time.Duration { return w.raft.processor.now() }
+func (d *failureDetector) now() time.Duration { return d.raft.processor.now() }
 
-func (w *watch) newProbed(s raft.Server) *probed {
-	return &probed{server: s, answers: arrivals{last: w.now()}}
+func (d *failureDetector) newProbeState(s raft.Server) *probeState {
+	return &probeState{server: s, answers: arrivals{last: d.now()}}
 }
 
-func (w *watch) follow(term uint64, leader raft.Server) {
-	now := w.now()
-	w.leader = &watchedLeader{
-		probed: w.newProbed(leader), preVote: preVote{ballots: map[raft.ServerID]ballot{}},
-		term: term, since: now, heartbeats: arrivals{last: now}, servedMajority: now, voters: map[raft.ServerID]*probed{},
+func (d *failureDetector) watchLeader(term uint64, leader raft.Server) {
+	now := d.now()
+	d.leader = &watchedLeader{
+		probeState: d.newProbeState(leader), preVoteState: preVoteState{ballots: map[raft.ServerID]ballot{}},
+		term: term, since: now, heartbeats: arrivals{last: now}, servedMajority: now, voters: map[raft.ServerID]*probeState{},
 	}
 	// The first answer needs a name lookup and two handshakes, so it gets as much time as any later connection.
-	w.leader.answers.last += (renewAfter - 1) * w.timeout
-	w.reviewSoon()
+	d.leader.answers.last += (renewAfter - 1) * d.timeout
+	d.reviewSoon()
 }
 
 // isCurrent reports whether this node knows the watched leader, and has begun to store no later term.
-func (w *watch) isCurrent() bool {
-	return w.leader.server.ID != "" && w.raft.newestTerm() <= w.leader.term
+func (d *failureDetector) isCurrent() bool {
+	return d.leader.server.ID != "" && d.raft.newestTerm() <= d.leader.term
 }
 
 // LeaderIsDown reports whether requests to the leader of this term are futile: it refuses connections, or is being replaced.
 func (r *Raft) LeaderIsDown(term uint64) bool {
-	w := r.watch
+	w := r.detector
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.leader.term == term && (w.symptom() == refusing || w.hasAbandoned())
@@ -117,64 +117,64 @@ func (r *Raft) LeaderIsDown(term uint64) bool {
 var errAbandoned = errors.New("this member has found the leader down and elects another")
 
 // intercept sees each request before Raft does, and reports whether it has answered the request.
-func (w *watch) intercept(rpc raft.RPC) (answered bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (d *failureDetector) intercept(rpc raft.RPC) (answered bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if !w.accepts(q) {
+		if !d.accepts(q) {
 			rpc.Respond(nil, errAbandoned)
 			return true
 		}
 	case *raft.InstallSnapshotRequest:
-		w.raft.trans.inflow.noteSnapshot()
+		d.raft.trans.inflow.noteSnapshot()
 	case *raft.TimeoutNowRequest:
-		if w.raft.isLateTransfer(q) {
+		if d.raft.isLateTransfer(q) {
 			rpc.Respond(nil, errLateTransfer)
 			return true
 		}
 	case *raft.RequestPreVoteRequest:
-		return w.interceptPreVote(rpc, q)
+		return d.interceptPreVote(rpc, q)
 	case *raft.RequestVoteRequest:
 		// Raft denies votes until its own timer finds the leader silent, except during a leadership transfer. The candidate already
 		// has a majority of pre-votes, so denying the vote would only waste an election.
-		q.LeadershipTransfer = q.LeadershipTransfer || w.doubts()
-		w.leader.yieldTo(raft.ServerID(q.ID))
+		q.LeadershipTransfer = q.LeadershipTransfer || d.doubts()
+		d.leader.yieldTo(raft.ServerID(q.ID))
 	}
 	return false
 }
 
 // accepts notes a leader's request, and reports whether it may reach Raft.
-func (w *watch) accepts(q *raft.AppendEntriesRequest) bool {
-	if q.Term < max(w.leader.term, w.raft.CurrentTerm()) {
+func (d *failureDetector) accepts(q *raft.AppendEntriesRequest) bool {
+	if q.Term < max(d.leader.term, d.raft.CurrentTerm()) {
 		return true // Raft's answer makes that leader step down.
 	}
-	if q.Term == w.leader.term && w.hasAbandoned() {
+	if q.Term == d.leader.term && d.hasAbandoned() {
 		return false
 	}
-	if q.Term > w.leader.term || w.leader.server.ID == "" {
-		w.follow(q.Term, raft.Server{ID: raft.ServerID(q.ID), Address: raft.ServerAddress(q.Addr)})
-		w.raft.trans.inflow.noteEntry()
+	if q.Term > d.leader.term || d.leader.server.ID == "" {
+		d.watchLeader(q.Term, raft.Server{ID: raft.ServerID(q.ID), Address: raft.ServerAddress(q.Addr)})
+		d.raft.trans.inflow.noteEntry()
 	}
 	if isHeartbeat(q) {
-		w.noteArrival(&w.leader.heartbeats)
+		d.noteArrival(&d.leader.heartbeats)
 	}
 	if n := len(q.Entries); n > 0 {
-		if w.holdsLog() || w.awaitsSuccessor() {
+		if d.isLogFrozen() || d.awaitsSuccessor() {
 			return false
 		}
 		last := position{q.Entries[n-1].Term, q.Entries[n-1].Index}
-		if last != w.received && q.PrevLogEntry <= w.raft.LastIndex() { // Raft rejects entries after a gap.
-			w.received = last
-			w.raft.trans.inflow.noteEntry()
+		if last != d.received && q.PrevLogEntry <= d.raft.LastIndex() { // Raft rejects entries after a gap.
+			d.received = last
+			d.raft.trans.inflow.noteEntry()
 		}
 	}
 	return true
 }
 
-func (w *watch) reviewSoon() {
+func (d *failureDetector) reviewSoon() {
 	select {
-	case w.wake <- struct{}{}:
+	case d.wake <- struct{}{}:
 	default:
 	}
 }
@@ -196,7 +196,7 @@ const (
 )
 
 // run starts and stops the tasks of each state, until the context ends.
-func (w *watch) run(ctx context.Context) {
+func (d *failureDetector) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	stops := map[task]context.CancelFunc{}
@@ -204,9 +204,9 @@ func (w *watch) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.wake:
+		case <-d.wake:
 		}
-		needed := w.review()
+		needed := d.review()
 		for t, stop := range stops {
 			if !needed[t] {
 				stop()
@@ -215,81 +215,81 @@ func (w *watch) run(ctx context.Context) {
 		}
 		for t := range needed {
 			if stops[t] == nil {
-				stops[t] = w.start(ctx, &running, t)
+				stops[t] = d.start(ctx, &running, t)
 			}
 		}
-		isDown := w.raft.LeaderIsDown(w.raft.CurrentTerm())
+		isDown := d.raft.LeaderIsDown(d.raft.CurrentTerm())
 		if isDown && !wasDown {
-			w.raft.cfg.Host.LeaderFoundDown()
+			d.raft.cfg.Host.LeaderFoundDown()
 		}
 		wasDown = isDown
 	}
 }
 
 // review notes what has changed with time, and returns the tasks that should run.
-func (w *watch) review() map[task]bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := w.leader
-	w.noteVerdict()
-	w.adjustPatience()
+func (d *failureDetector) review() map[task]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := d.leader
+	d.noteVerdict()
+	d.adjustPatience()
 	needed := map[task]bool{
-		{l, probeLeader, l.server}:  w.isCurrent(),
-		{leader: l, kind: testDisk}: w.isCurrent() && w.looksSlow(),
+		{l, probeLeader, l.server}:  d.isCurrent(),
+		{leader: l, kind: testDisk}: d.isCurrent() && d.mayBeSlow(),
 	}
-	doubting := w.isCurrent() && w.doubts()
-	wasAsked := time.Since(l.askedAt) < lateWindow*w.timeout
-	if (doubting || wasAsked || w.isStanding()) && w.raft.isVoter() {
-		voters, _ := w.raft.otherVoters(l.server.ID)
+	doubting := d.isCurrent() && d.doubts()
+	wasAsked := time.Since(l.requestedAt) < lateWindow*d.timeout
+	if (doubting || wasAsked || d.isStanding()) && d.raft.isVoter() {
+		voters, _ := d.raft.otherVoters(l.server.ID)
 		for _, s := range voters {
 			needed[task{l, probeVoter, s}] = true
-			needed[task{l, askVoter, s}] = !l.downSince.IsZero() || w.isStanding()
+			needed[task{l, askVoter, s}] = !l.downSince.IsZero() || d.isStanding()
 		}
 	}
 	maps.DeleteFunc(needed, func(_ task, is bool) bool { return !is })
 	return needed
 }
 
-func (w *watch) noteVerdict() {
-	l := w.leader
-	switch v := w.verdict(); {
+func (d *failureDetector) noteVerdict() {
+	l := d.leader
+	switch v := d.verdict(); {
 	// A node that is served waits to be asked, because older members never say that they are served.
-	case !w.isCurrent(), v == well, v == servingFew:
+	case !d.isCurrent(), v == healthy, v == servingMinority:
 		l.downSince = time.Time{}
 	case l.downSince.IsZero():
 		l.downSince = time.Now()
-	case v != abandoned && time.Since(l.downSince) > 2*w.timeout: // No majority agrees, so the cause may be here.
-		w.suspectedAt = time.Now()
+	case v != abandoned && time.Since(l.downSince) > 2*d.timeout: // No majority agrees, so the cause may be here.
+		d.suspectedAt = time.Now()
 	}
 }
 
-func (w *watch) start(ctx context.Context, running *sync.WaitGroup, t task) (stop context.CancelFunc) {
+func (d *failureDetector) start(ctx context.Context, running *sync.WaitGroup, t task) (stop context.CancelFunc) {
 	ctx, stop = context.WithCancel(ctx)
 	switch t.kind {
 	case probeLeader:
-		running.Go(func() { w.probe(ctx, t.leader.probed) })
+		running.Go(func() { d.probe(ctx, t.leader.probeState) })
 	case probeVoter:
-		p := w.newProbed(t.member)
-		w.mu.Lock()
+		p := d.newProbeState(t.member)
+		d.mu.Lock()
 		t.leader.voters[t.member.ID] = p
-		w.mu.Unlock()
-		running.Go(func() { w.probe(ctx, p) })
+		d.mu.Unlock()
+		running.Go(func() { d.probe(ctx, p) })
 	case askVoter:
-		running.Go(func() { w.keepAsking(ctx, t.leader, t.member) })
+		running.Go(func() { d.requestPreVotes(ctx, t.leader, t.member) })
 	case testDisk:
-		running.Go(func() { w.keepTestingDisk(ctx) })
+		running.Go(func() { d.keepTestingDisk(ctx) })
 	}
 	return stop
 }
 
 // keepTestingDisk makes sure that this node has a recent write, unless its disk is known to be slow.
-func (w *watch) keepTestingDisk(ctx context.Context) {
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, w.timeout/ticksPerTimeout) {
-		w.mu.Lock()
-		limit := w.fastWrite()
-		w.mu.Unlock()
-		if w.raft.waits.needsTest(limit) {
-			_ = w.raft.timedLog.TestWrite() // The log store reports any error.
+func (d *failureDetector) keepTestingDisk(ctx context.Context) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/ticksPerTimeout) {
+		d.mu.Lock()
+		limit := d.fastWriteThreshold()
+		d.mu.Unlock()
+		if d.raft.waits.needsTest(limit) {
+			_ = d.raft.timedLog.TestWrite() // The log store reports any error.
 		}
 	}
 }
