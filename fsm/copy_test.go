@@ -62,7 +62,7 @@ var copyCases = map[string]copyCase{
 	"planWithRevision": copying(func(p *fsmpb.CloudPlan) *fsmpb.CloudPlan {
 		return planWithRevision(p, p.GetRevision())
 	}),
-	"resealOne": {run: func() (original, copied proto.Message) {
+	"storeReencryptedSecret": {run: func() (original, copied proto.Message) {
 		seed := filled(&fsmpb.Secret{})
 		seed.Name = SecretSeed
 		w := beginEntry(New().store.Load().db, 1, 1)
@@ -70,7 +70,7 @@ var copyCases = map[string]copyCase{
 		mustInsert(w.txn, tableSecrets, seed)
 		sum := sha256.Sum256(seed.GetSealed())
 		same := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sum[:], Sealed: seed.GetSealed()}
-		if !w.seal().resealOne(same) {
+		if !w.seal().storeReencryptedSecret(same) {
 			panic("the seed was not stored again")
 		}
 		return seed, w.seal().secret(SecretSeed)
