@@ -305,7 +305,8 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 // objects in it. The users of both clouds would otherwise have each other's rights.
 func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r clusterLocation) *Refusal {
 	for _, k := range w.registrationsOfSameCluster(r.GetProvider(), r.GetCluster()) {
-		for other := range certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName()) {
+		certificates := certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName())
+		for other := range certificates {
 			if other.GetProject() == c.GetProject() || other.GetRemoved() {
 				continue
 			}

@@ -94,11 +94,12 @@ func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 func (w cloudTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateForUser(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudForUser(r.GetProject(), r.GetCloud(), r.GetGeneration())
+	state := old.GetState()
+	mayRequest := state == certificateWanted || state == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 	switch {
-	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, cloud.GetGeneration() != r.GetGeneration(),
-		old.GetGeneration() != r.GetGeneration(),
-		r.GetRound() != old.GetRound()+1, r.GetName() == "", len(r.GetName()) > maxRequestName,
-		old.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_WANTED && old.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED:
+	case old == nil, old.GetRemoving(), cloud.GetKey() == nil, !mayRequest,
+		cloud.GetGeneration() != r.GetGeneration(), old.GetGeneration() != r.GetGeneration(),
+		r.GetRound() != old.GetRound()+1, r.GetName() == "", len(r.GetName()) > maxRequestName:
 		return false
 	}
 	row := proto.CloneOf(old)
@@ -142,8 +143,8 @@ func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 		return Result{Refusal: refuseKubeconfigWithoutReference()}
 	}
 	for _, reference := range c.GetReferences() {
-		if row := w.certificateForUser(c.GetProject(), c.GetCloud(), reference, c.GetGeneration()); row.GetPem() == "" &&
-			row.GetAccountRevision() == 0 {
+		row := w.certificateForUser(c.GetProject(), c.GetCloud(), reference, c.GetGeneration())
+		if row.GetPem() == "" && row.GetAccountRevision() == 0 {
 			return Result{Refusal: refuseCertificateMissing(objectText(o), truncate(reference), c.GetGeneration())}
 		}
 	}
@@ -304,7 +305,11 @@ func (w cloudTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 func (w cloudTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObservation, detail string) *Refusal {
 	from := o.GetNotBeforeWallMs()
 	to := o.GetNotAfterWallMs()
-	if n := len(o.GetPem()); n == 0 || n > maxCertificate || from < 0 || to <= from || o.GetSerial() == "" || len(o.GetSerial()) > maxName {
+	n := len(o.GetPem())
+	validSize := n > 0 && n <= maxCertificate
+	validPeriod := from >= 0 && to > from
+	validSerial := o.GetSerial() != "" && len(o.GetSerial()) <= maxName
+	if !validSize || !validPeriod || !validSerial {
 		return refuseCertificateInvalid(n, truncate(o.GetSerial()), from, to)
 	}
 	row.State = fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED

@@ -23,7 +23,8 @@ func (c *invariantChecker) checkObjects() {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
 		if k := o.GetUserKey(); k != nil {
-			if of := w.clouds().cloudForUser(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
+			owner := w.clouds().cloudForUser(k.GetProject(), k.GetCloud(), k.GetGeneration())
+			if !IsUp(owner) || owner.GetKey() != k.GetKey() {
 				c.failf("%s belongs to no user", objectText(o))
 			}
 		}
@@ -38,8 +39,8 @@ func (c *invariantChecker) checkObjects() {
 
 func (c *invariantChecker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generations map[uint64]string) {
 	g := cloud.GetGeneration()
-	if created := cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_CREATED; created != (g == 0) || created != (cloud.GetPlan() == nil) ||
-		g > c.meta.GetGeneration() {
+	created := cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_CREATED
+	if created != (g == 0) || created != (cloud.GetPlan() == nil) || g > c.meta.GetGeneration() {
 		c.failf("%s is %s in generation %d of %d", objectText(o), stateText(cloud), g, c.meta.GetGeneration())
 	}
 	if other, taken := generations[g]; g != 0 && taken {
@@ -93,7 +94,8 @@ func (c *invariantChecker) checkCertificate(w *entryTxn, row *fsmpb.Certificate)
 		c.failf("certificate %s is being removed: %t, the cloud is %s", name, row.GetRemoving(), stateText(cloud))
 	case row.GetPem() != "" && (cloud.GetKey() == nil || row.GetRemoving()):
 		c.failf("certificate %s is there without its key", name)
-	case row.GetApplied() > row.GetWanted(), !row.GetRemoving() && !row.GetUserOnly() && row.GetWanted() != cloud.GetPlan().GetRevision():
+	case row.GetApplied() > row.GetWanted(),
+		!row.GetRemoving() && !row.GetUserOnly() && row.GetWanted() != cloud.GetPlan().GetRevision():
 		c.failf("certificate %s has revision %d of %d, the plan is %d", name, row.GetApplied(), row.GetWanted(), cloud.GetPlan().GetRevision())
 	}
 	c.checkCertificateState(row, cloud)
@@ -114,7 +116,8 @@ func (c *invariantChecker) checkCertificateState(row *fsmpb.Certificate, cloud *
 	if row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED && row.GetPem() == "" {
 		c.failf("certificate %s was issued and is empty", name)
 	}
-	if row.GetState() > fsmpb.CertificateState_CERTIFICATE_STATE_WANTED && (cloud.GetKey() == nil || row.GetRequestName() == "") {
+	wasRequested := row.GetState() > certificateWanted
+	if wasRequested && (cloud.GetKey() == nil || row.GetRequestName() == "") {
 		c.failf("certificate %s is %v without a key or a request", name, row.GetState())
 	}
 }
@@ -204,7 +207,8 @@ func (v *View) CertificateFor(project, cloud, reference string, generation uint6
 }
 
 func (w cloudTxn) certificateForUser(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
-	if row := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, pathKey(project, cloud, reference, generationName(generation))); row != nil {
+	userRowID := pathKey(project, cloud, reference, generationName(generation))
+	if row := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, userRowID); row != nil {
 		return row
 	}
 	return rowByID[*fsmpb.Certificate](w.txn, tableCertificates, pathKey(project, cloud, reference))

@@ -47,7 +47,8 @@ func (w cloudTxn) registrationsOfSameCluster(provider, cluster string) []*fsmpb.
 	registration := w.object(kindCluster, provider, cluster).GetCluster()
 	list := []*fsmpb.KubernetesCluster{registration}
 	for o := range objectsUnder(w.txn, kindCluster) {
-		if k := o.GetCluster(); k != registration && registration.GetUid() != "" && k.GetUid() == registration.GetUid() {
+		k := o.GetCluster()
+		if k != registration && registration.GetUid() != "" && k.GetUid() == registration.GetUid() {
 			list = append(list, k)
 		}
 	}

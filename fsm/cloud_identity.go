@@ -74,7 +74,10 @@ func IdentitiesSuspended(c *fsmpb.LogicalCloud) bool {
 
 // hasIdentity reports whether a user has an identity, or has one that is being added or removed.
 func hasIdentity(c *fsmpb.LogicalCloud, user string) bool {
-	planned := IsUp(c) && planHasUser(c, func(u *fsmpb.CloudUser) bool { return u.GetName() == user && u.GetIdentity() != nil })
+	isUserWithIdentity := func(u *fsmpb.CloudUser) bool {
+		return u.GetName() == user && u.GetIdentity() != nil
+	}
+	planned := IsUp(c) && planHasUser(c, isUserWithIdentity)
 	return planned || wantedIdentity(c, user) != nil
 }
 

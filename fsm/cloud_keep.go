@@ -36,7 +36,8 @@ func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 // forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these namespaces from then on.
 func (w cloudTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
 	used := make(map[string]bool)
-	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName()) {
+	name := k.GetMetadata().GetName()
+	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), name) {
 		if !row.GetRemoved() {
 			used[w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace()] = true
 		}

@@ -32,6 +32,7 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	}
 	old := rowByID[*fsmpb.Object](w.txn, tableObjects, objectKey(requested))
 	keepIdentities(old.GetCloud(), requested.GetCloud())
+	sameCreation := old.GetCreatedWith() != "" && old.GetCreatedWith() == requested.GetCreatedWith()
 	switch refusal := cmp.Or(w.checkParents(requested), w.checkIdentitiesGetTokens(requested)); {
 	case refusal != nil:
 		return Result{Refusal: refusal}
@@ -39,7 +40,7 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 		return Result{Refusal: refuseObjectUnknown(objectText(requested))}
 	case c.GetReplace():
 		return w.replaceObject(old, requested)
-	case old != nil && old.GetCreatedWith() != "" && old.GetCreatedWith() == requested.GetCreatedWith() && sameOperatorFields(old, requested):
+	case old != nil && sameCreation && sameOperatorFields(old, requested):
 		return Result{Value: old}
 	case old != nil:
 		return Result{Refusal: refuseObjectExists(objectText(requested))}
@@ -112,7 +113,8 @@ func sameOperatorFields(a, b *fsmpb.Object) bool {
 
 func (w cloudTxn) replaceObject(old, requested *fsmpb.Object) Result {
 	keepRsync(old, requested)
-	if sameOperatorFields(old, requested) && (requested.GetCloud() != nil || bytes.Equal(ciphertextOf(old), ciphertextOf(requested))) {
+	keepsSecret := requested.GetCloud() != nil || bytes.Equal(ciphertextOf(old), ciphertextOf(requested))
+	if sameOperatorFields(old, requested) && keepsSecret {
 		return Result{Value: old}
 	}
 	if refusal := w.checkReplace(old, requested); refusal != nil {

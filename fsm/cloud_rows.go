@@ -112,6 +112,7 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLo
 		}
 	}
 	cluster := w.object(kindCluster, at.GetProvider(), at.GetCluster()).GetCluster()
+	usesTokens := cluster.GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
 	for _, generation := range generations {
 		row := w.rowToUpdate(c, reference, at, generation)
 		if !row.GetUserOnly() {
@@ -122,7 +123,7 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLo
 			forgetCertificate(row, certificateNotNeeded)
 			row.AccountRevision = 0
 		case row.GetAccountRevision() != 0:
-		case HasIdentity(c, generation), cluster.GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN && row.GetPem() == "":
+		case HasIdentity(c, generation), usesTokens && row.GetPem() == "":
 			forgetCertificate(row, certificateNotNeeded)
 			row.AccountRevision = c.GetPlan().GetRevision()
 		case renew, row.IsRefused():
@@ -147,7 +148,8 @@ func (w cloudTxn) rowToUpdate(c *fsmpb.LogicalCloud, reference string, at cluste
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
 		return proto.CloneOf(old)
 	}
-	if old != nil && !old.GetUserOnly() && !old.GetRemoved() && !sameLocation(old, at) && w.follows(cloudsLeaveFormerClusters) {
+	isLiveMainRow := old != nil && !old.GetUserOnly() && !old.GetRemoved()
+	if isLiveMainRow && !sameLocation(old, at) && w.follows(cloudsLeaveFormerClusters) {
 		former := proto.CloneOf(old)
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)

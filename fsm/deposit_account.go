@@ -104,7 +104,8 @@ func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depo
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
 	} {
 		for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexState, stateKey(state)...) {
-			ofAccount := string(accountKey(d.GetChainId(), d.GetAccount())) == string(accountKey(a.GetChainId(), a.GetAddress()))
+			payer := accountKey(d.GetChainId(), d.GetAccount())
+			ofAccount := string(payer) == string(accountKey(a.GetChainId(), a.GetAddress()))
 			if ofAccount && d.GetAttempts()[0].GetNonce() >= nonce {
 				return d
 			}

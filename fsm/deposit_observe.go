@@ -68,7 +68,9 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 // lacks the transactions that the cluster signed after the backup. Such a transaction can make a deposit appear to be lost,
 // or to be paid by a third party.
 func (w depositTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
-	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
+	kind := o.GetKind()
+	lostOrForeign := kind == fsmpb.Observation_KIND_LOST || kind == fsmpb.Observation_KIND_FOREIGN
+	return isRestoreOpen(w.meta) && lostOrForeign
 }
 
 // recordObservedDeposits writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
@@ -174,7 +176,9 @@ func (w depositTxn) observeFinalizedBlock(c *fsmpb.SeeFinal) Result {
 		return Result{Refusal: refusal}
 	}
 	old := w.meta.GetFinalBlock()
-	if old.GetChainId() == b.GetChainId() && bytes.Equal(old.GetGenesisHash(), b.GetGenesisHash()) && old.GetNumber() >= b.GetNumber() {
+	sameChain := old.GetChainId() == b.GetChainId() &&
+		bytes.Equal(old.GetGenesisHash(), b.GetGenesisHash())
+	if sameChain && old.GetNumber() >= b.GetNumber() {
 		// The block is older than the recorded one, or the same.
 		return Result{}
 	}

@@ -82,7 +82,10 @@ func packEncodedDeposit(encoded []byte) *packedDeposit {
 			binary.BigEndian.PutUint64(p.signed[8:], f.value)
 		}
 		own = append(own, f.encoded...)
-		return f.number != depositAttempts || canonicalFields(f.bytes, attemptFields, func(wireField) bool { return true })
+		if f.number != depositAttempts {
+			return true
+		}
+		return canonicalFields(f.bytes, attemptFields, func(wireField) bool { return true })
 	})
 	if !ok || !final || p.key == nil {
 		return nil

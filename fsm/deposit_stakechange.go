@@ -19,6 +19,7 @@ import (
 func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
+	isTopUp := op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP
 	switch {
 	case c.GetId() == "" || len(c.GetId()) > maxName || len(c.GetCredentials()) != 32 || !isValidOperation(op):
 		return Result{Refusal: refuseStakeChangeInvalid(truncate(c.GetId()))}
@@ -30,7 +31,7 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
 	case awaitsDeposit(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyOffered(hexName(op.GetPubkey()))}
-	case w.follows(frontRunKeysAreRetired) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasFrontRun(w.key(op.GetPubkey())):
+	case w.follows(frontRunKeysAreRetired) && isTopUp && wasFrontRun(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
@@ -61,7 +62,8 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 // CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil, or if s failed before any
 // transaction was signed.
 func CanPlanAgain(s *fsmpb.StakeChange) bool {
-	failedUnsigned := s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
+	neverSent := len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
+	failedUnsigned := s.GetState() == fsmpb.StakeChange_STATE_FAILED && neverSent
 	return s == nil || failedUnsigned
 }
 

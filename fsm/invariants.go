@@ -78,7 +78,9 @@ func (c *invariantChecker) checkAllocations() {
 			if a.GetRemote() && c.view.SigningHistory(pubkey) == nil {
 				c.failf("key %x of allocation %s has no signing history", pubkey, name)
 			}
-			if k := c.view.Key(pubkey); k.GetState() != want || k.GetHolder().GetUid() != a.GetPod().GetUid() || k.GetHolder().FullName() != name {
+			k := c.view.Key(pubkey)
+			sameHolder := k.GetHolder().GetUid() == a.GetPod().GetUid() && k.GetHolder().FullName() == name
+			if k.GetState() != want || !sameHolder {
 				c.failf("key %x of allocation %s (%v) is %v of %v", pubkey, name, a.GetState(), k.GetState(), k.GetHolder())
 			}
 		}
@@ -352,7 +354,8 @@ func (c *invariantChecker) checkStakeChanges() {
 }
 
 func sameNonce(a, b *fsmpb.Loss) bool {
-	return a.GetNonce() == b.GetNonce() && a.GetChainId() == b.GetChainId() && string(a.GetAccount()) == string(b.GetAccount())
+	sameAccount := a.GetChainId() == b.GetChainId() && string(a.GetAccount()) == string(b.GetAccount())
+	return sameAccount && a.GetNonce() == b.GetNonce()
 }
 
 func (c *invariantChecker) claimNonce(pubkey []byte, chainID uint64, account []byte, nonce uint64) {

@@ -48,7 +48,8 @@ func withActivityCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint
 // IsWithSigner reports whether pods use the key through the remote signer.
 func (v *View) IsWithSigner(k *fsmpb.Key) bool {
 	h := k.GetHolder()
-	heldRemotely := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
+	held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
+	heldRemotely := held && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldRemotely
 }
 

@@ -63,7 +63,8 @@ func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
-	if refusal := w.checkFoundKeys(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); refusal != nil {
+	wholeSeed := &fsmpb.SeedSearch{NextIndex: maxIndex}
+	if refusal := w.checkFoundKeys(&fsmpb.AdoptKeys{Found: found, Search: wholeSeed}); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	for _, f := range found {
@@ -174,10 +175,11 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	d := w.deposit(f.GetPubkey())
 	signed := false
+	retired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
 	switch {
 	case k == nil:
 		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
-	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && w.follows(restoresCountNonces) && w.wasPaidAfterBackup(d, f):
+	case retired && w.follows(restoresCountNonces) && w.wasPaidAfterBackup(d, f):
 		w.adoptRetired(k, d, f)
 		return false
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_GENERATED && k.GetState() != fsmpb.KeyState_KEY_STATE_DEPOSITING:
@@ -227,7 +229,8 @@ func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) 
 // has erased from the state. This happens if d was unfinished when the backup was made, and the cluster later paid it with a
 // replacement transaction. It is assumed if the restore is still unconfirmed and d does not list f's transaction.
 func (w keyTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
-	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
+	unfinished := isPending(d) || isPlanned(d)
+	return isRestoreOpen(w.meta) && unfinished && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
 // skipNoncesOf marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the

@@ -109,7 +109,8 @@ func (w keyTxn) dropExcessDeposits(pool uint32) {
 	if remainingDeposits(w.txn, pool) >= 0 {
 		return
 	}
-	for _, d := range slices.Backward(collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))) {
+	unpaid := collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))
+	for _, d := range slices.Backward(unpaid) {
 		if remainingDeposits(w.txn, pool) < 0 {
 			w.dropPlannedDeposit(d)
 		}
@@ -231,7 +232,8 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 // firstAvailable returns the best unreserved key for a request, or nil if there is none. It prefers a free key, then a
 // depositing key, and takes a generated key only if the pool may plan another deposit.
 func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
-	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool)); k != nil || remainingDeposits(w.txn, pool) <= 0 {
+	k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool))
+	if k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
 	return lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)

@@ -56,7 +56,8 @@ const indexAwaitsOperator = "awaits_operator"
 // awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms it or names its pool, or
 // until its deposit has been looked up.
 func awaitsOperator(k *fsmpb.Key) bool {
-	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+	depositMissing := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && !depositMissing
 }
 
 // AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator since the last restore was

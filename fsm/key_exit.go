@@ -80,7 +80,8 @@ func exitsSubject(c *fsmpb.AllowExits) auditSubject {
 // EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does a consolidation into
 // another validator.
 func EndsValidator(op *fsmpb.StakeOperation) bool {
-	merges := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && string(op.GetTarget()) != string(op.GetPubkey())
+	consolidates := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION
+	merges := consolidates && string(op.GetTarget()) != string(op.GetPubkey())
 	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
 }
 

@@ -44,7 +44,8 @@ func HasExitEpoch(k *fsmpb.Key) bool {
 
 // HasExited reports whether the recorded status of the key's validator says that it is past its exit epoch.
 func HasExited(k *fsmpb.Key) bool {
-	return strings.HasPrefix(k.GetValidatorStatus(), "exited_") || strings.HasPrefix(k.GetValidatorStatus(), "withdrawal_")
+	status := k.GetValidatorStatus()
+	return strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 }
 
 // addSubmittedExit keeps the time of the first request, so that repeating a request cannot postpone the alarm.

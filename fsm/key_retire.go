@@ -74,7 +74,8 @@ func (w keyTxn) placeGenesisKeys(pubkeys [][]byte) {
 func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.follows(frontRunKeysAreRetired)
 	canceled := c.GetReason() == RetiredCanceled && w.follows(newNoncesPayPresentTerms)
-	if !frontRun && !canceled && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
+	alwaysValid := []string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}
+	if !frontRun && !canceled && !slices.Contains(alwaysValid, c.GetReason()) {
 		return refuseRetireReasonInvalid(truncate(c.GetReason()))
 	}
 	for _, pubkey := range c.GetPubkeys() {
@@ -263,7 +264,8 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 // deposit.
 func (w keyTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 	d := w.deposit(pubkey)
-	if a := w.deposits().account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
+	a := w.deposits().account(d.GetChainId(), d.GetAccount())
+	if a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		w.deposits().recordStop(a, reason, a.GetNextNonce())
 	}
 }

@@ -125,7 +125,8 @@ func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after 
 func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	t.Helper()
 	for k := range after.AllKubernetesClusters() {
-		for name, generation := range before.KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetKeptNamespaces() {
+		was := before.KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName())
+		for name, generation := range was.GetKeptNamespaces() {
 			require.True(t, IsKept(k, name, generation))
 		}
 		for row := range after.OpenCertificates(k.GetProvider(), k.GetMetadata().GetName()) {
@@ -250,10 +251,11 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		generation = rapid.SampledFrom(PlannedSettings(v.Cloud(project, cloud)).GetUsers()).Draw(t, "user").GetGeneration()
 	}
 	row := v.CertificateFor(project, cloud, reference, generation)
-	switch rapid.SampledFrom([]string{
-		"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see",
-		"see", "see", "disclose", "move", "users", "token",
-	}).Draw(t, "what") {
+	kinds := []string{
+		"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key",
+		"request", "request", "see", "see", "see", "see", "disclose", "move", "users", "token",
+	}
+	switch rapid.SampledFrom(kinds).Draw(t, "what") {
 	case "users":
 		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
 		o := withUsers(testCloud(project, cloud), users...)

@@ -38,8 +38,10 @@ func (l *ledger) observePods(c *fsmpb.ObservePods, before *stateCopy) {
 		}
 		switch o.GetKind() { //nolint:exhaustive // the others change nothing more
 		case fsmpb.PodObservation_KIND_PROVEN:
-			if o.GetProof().GetKind() == fsmpb.Proof_KIND_OUT_OF_SERVICE &&
-				(h.node == "" || h.node != o.GetNode() || h.nodeUID == "" || h.nodeUID != o.GetNodeUid() || h.kubernetes != c.GetKubernetesUid()) {
+			sameName := h.node != "" && h.node == o.GetNode()
+			sameUID := h.nodeUID != "" && h.nodeUID == o.GetNodeUid()
+			sameNode := sameName && sameUID && h.kubernetes == c.GetKubernetesUid()
+			if o.GetProof().GetKind() == fsmpb.Proof_KIND_OUT_OF_SERVICE && !sameNode {
 				continue
 			}
 			known.prove(l.clock, o.GetWaitMs())

@@ -75,10 +75,10 @@ func drawRetire(t *rapid.T, w *stateCopy) proto.Message {
 		Detail: "d", Force: rapid.Bool().Draw(t, "force"),
 	}
 	all := slices.Sorted(maps.Keys(w.keys))
-	if under := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED); len(under) > 0 &&
-		oneIn(t, 3, "underWay") {
+	pending := w.depositKeys(fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED)
+	if len(pending) > 0 && oneIn(t, 3, "underWay") {
 		all = nil // those with a pending deposit, which continues
-		for _, k := range under {
+		for _, k := range pending {
 			all = append(all, string(k))
 		}
 	}

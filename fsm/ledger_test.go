@@ -84,7 +84,8 @@ func (w *stateCopy) holders(t rapid.TB) map[string]string {
 func (w *stateCopy) planned() int {
 	n := 0
 	for pubkey, d := range w.deposits {
-		if d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED && len(d.GetLosses()) == 0 && w.keys[pubkey].GetReservedBy() != "" {
+		neverSigned := d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED && len(d.GetLosses()) == 0
+		if neverSigned && w.keys[pubkey].GetReservedBy() != "" {
 			n++
 		}
 	}
@@ -100,7 +101,9 @@ func (w *stateCopy) due(without string) (n int) {
 		a := w.allocations[k.GetHolder().FullName()]
 		confirmed := k.GetProof() != nil && !WaitsForDeposit(k)
 		ends := confirmed || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || a.GetPod().FullName() != without) {
+		quarantined := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING
+		excluded := a != nil && a.GetPod().FullName() == without
+		if quarantined && k.GetReservedBy() == "" && ends && !excluded {
 			n++
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && w.isSetAside(k) {

@@ -111,7 +111,8 @@ func (w restoreTxn) withholdRestoredKeystores(waitMS uint64) {
 }
 
 func (w restoreTxn) signedInSharedPool(k *fsmpb.Key) bool {
-	return poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0 && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
+	shared := poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0
+	return shared && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
 }
 
 // resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. These pods sign only through

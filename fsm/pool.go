@@ -192,7 +192,8 @@ func (v *View) MayPayFor(pool uint32) bool { return remainingDeposits(v.txn, poo
 
 // AllowsNamespace reports whether pods of a namespace may use a named pool.
 func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
-	return slices.Contains(p.GetSettings().GetNamespaces(), namespace) || slices.Contains(p.GetSettings().GetNamespaces(), "*")
+	allowed := p.GetSettings().GetNamespaces()
+	return slices.Contains(allowed, namespace) || slices.Contains(allowed, "*")
 }
 
 // checkPoolOfRequest checks a pod's request for keys against the rules of the pool. The pod's namespace must be allowed in the
@@ -200,12 +201,13 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 // holds. If the pool bans keystores, the pod must use the remote signer.
 func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
+	shared := pool.GetSettings().GetCopies() > 0
 	switch refusal := w.checkOnePool(p, c.pool); {
 	case refusal != nil, pool == nil:
 		return refusal
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > count32(filterByUID(p.GetUid(), w.allocation(p)).GetKeys()):
+	case shared && c.GetKeys() > count32(filterByUID(p.GetUid(), w.allocation(p)).GetKeys()):
 		return refusePoolShared(pool.GetName())
 	case !c.remote:
 		return refuseKeystoresOf(pool)

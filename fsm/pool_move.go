@@ -185,8 +185,9 @@ func (w poolTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 		return refuseMoveAllowsKeystores(hexName(k.GetPubkey()), from.GetName(), name)
 	}
 	// The deposit data of a retired key is still valid, and a deposit brings the key back.
-	stillPayable := w.follows(depositDataPaysThePool) && awaitsDeposit(k) && !hasPoolCredentials(w.view().TermsOf(k).GetCredentials(), pool)
-	if stillPayable || w.view().OfferDiffers(k, pool) {
+	stillPayable := w.follows(depositDataPaysThePool) && awaitsDeposit(k)
+	paysOtherOwner := stillPayable && !hasPoolCredentials(w.view().TermsOf(k).GetCredentials(), pool)
+	if paysOtherOwner || w.view().OfferDiffers(k, pool) {
 		return refuseOfferedToOther(hexName(k.GetPubkey()), w.view().TermsOf(k).GetCredentials(), name)
 	}
 	return nil

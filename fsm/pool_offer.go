@@ -161,11 +161,13 @@ func (w poolTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer
 	offers := w.meta.GetOffers()
 	amountDiffers := c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()
 	usedSeedUnconfirmed := w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed()
+	validID := c.GetId() != "" && len(c.GetId()) <= maxName
+	validCount := c.GetCount() > 0 && c.GetCount() <= MaxOffer
+	exceedsCount := uint64(c.GetFrom())+uint64(len(c.GetPubkeys())) > uint64(c.GetCount())
 	switch {
 	case w.seal().secret(SecretSeed) == nil:
 		return refuseSeedMissing()
-	case c.GetId() == "" || len(c.GetId()) > maxName || c.GetCount() == 0 || c.GetCount() > MaxOffer || !arePubkeys(c.GetPubkeys()) ||
-		uint64(c.GetFrom())+uint64(len(c.GetPubkeys())) > uint64(c.GetCount()):
+	case !validID || !validCount || !arePubkeys(c.GetPubkeys()) || exceedsCount:
 		return refuseOfferInvalid(truncate(c.GetId()))
 	case o != nil && (o.GetCount() != c.GetCount() || amountDiffers):
 		return refuseOfferDiffers(c.GetId(), o.GetCount(), termsOf(w.txn, o.GetTerms()).GetAmountGwei())
@@ -372,7 +374,9 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 
 func (c *invariantChecker) checkOffered(k *fsmpb.Key) {
 	offered := k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
-	invalidOffer := offered && (!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || k.GetAdopted() != nil || k.GetReservedBy() != "")
+	adoptedOrReserved := k.GetAdopted() != nil || k.GetReservedBy() != ""
+	invalidOffer := offered &&
+		(!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || adoptedOrReserved)
 	indexNeverOffered := IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex())
 	if invalidOffer || indexNeverOffered {
 		c.failf("key %x is %v at index %d, the next offered one is %d", k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))

@@ -90,12 +90,17 @@ func (w poolTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 
 func isValidPool(name string, s *fsmpb.PoolSettings) bool {
 	paysForSharedKeys := s.GetCopies() > 0 && !s.GetExternal()
-	return name != "" && name != DefaultPool && name != NoPool && len(name) <= maxName && !strings.Contains(name, "\x00") &&
-		len(s.GetNamespaces()) <= MaxTokenLimits && len(s.GetWithdrawalAddress()) == addressLength && s.GetAmountGwei() > 0 &&
-		(len(s.GetFeeRecipient()) == 0 || len(s.GetFeeRecipient()) == addressLength) && s.GetCopies() <= MaxCopies &&
-		(s.GetSharedKeys() == 0 || paysForSharedKeys) &&
-		len(s.GetGroups()) <= MaxGroups && len(s.GetGraffiti()) <= MaxGraffiti &&
-		len(s.GetBidding().GetBuilders()) <= MaxBuilders && proto.Size(s.GetBidding()) <= MaxBiddingBytes
+	reservedName := name == DefaultPool || name == NoPool
+	validName := name != "" && !reservedName && len(name) <= maxName && !strings.Contains(name, "\x00")
+	validDeposit := len(s.GetWithdrawalAddress()) == addressLength && s.GetAmountGwei() > 0
+	validRecipient := len(s.GetFeeRecipient()) == 0 || len(s.GetFeeRecipient()) == addressLength
+	validSharing := s.GetCopies() <= MaxCopies && (s.GetSharedKeys() == 0 || paysForSharedKeys)
+	withinLimits := len(s.GetNamespaces()) <= MaxTokenLimits &&
+		len(s.GetGroups()) <= MaxGroups &&
+		len(s.GetGraffiti()) <= MaxGraffiti &&
+		len(s.GetBidding().GetBuilders()) <= MaxBuilders &&
+		proto.Size(s.GetBidding()) <= MaxBiddingBytes
+	return validName && validDeposit && validRecipient && validSharing && withinLimits
 }
 
 // deletePool marks a pool as deleted.

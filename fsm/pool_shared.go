@@ -281,8 +281,9 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 
 func (c *invariantChecker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {
 	shared := p.GetSettings().GetCopies() > 0
-	wronglyShared := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && (!shared || c.view.SigningHistory(k.GetPubkey()) == nil ||
-		k.GetProofFence() != k.GetFence() || k.GetReservedBy() != "")
+	unprovenOrReserved := k.GetProofFence() != k.GetFence() || k.GetReservedBy() != ""
+	wronglyShared := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED &&
+		(!shared || c.view.SigningHistory(k.GetPubkey()) == nil || unprovenOrReserved)
 	leftOut := shared && isUnreservedFree(k)
 	if wronglyShared || leftOut {
 		c.failf("key %x is %v in a pool with %d copies", k.GetPubkey(), k.GetState(), p.GetSettings().GetCopies())

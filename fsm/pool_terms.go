@@ -89,7 +89,8 @@ const maxTermsOfPool = 1000
 func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
-	counts := w.follows(termsOfPoolsAreLimited) && pool != nil && firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
+	limited := w.follows(termsOfPoolsAreLimited) && pool != nil
+	counts := limited && firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
 	if counts && pool.GetAddedTerms() >= maxTermsOfPool {
 		return 0, refuseTooManyPoolTerms(pool.GetName(), maxTermsOfPool)
 	}

@@ -107,7 +107,10 @@ func (o *owners) checkCounts(before *View, after proto.Message) {
 			o.everHad[name] = map[string]bool{}
 		}
 		mayBeNew := uint64(0)
-		for _, k := range o.keys(func(k *fsmpb.Key) bool { return PoolID(k) == p.GetId() && !o.everHad[name][string(k.GetPubkey())] }) {
+		isNewInPool := func(k *fsmpb.Key) bool {
+			return PoolID(k) == p.GetId() && !o.everHad[name][string(k.GetPubkey())]
+		}
+		for _, k := range o.keys(isNewInPool) {
 			mayBeNew++
 			if hasStake(k) && !isUnpaid(o.view().Deposit(k.GetPubkey())) {
 				o.everHad[name][string(k.GetPubkey())] = true
@@ -154,7 +157,8 @@ func (o *owners) checkKey(before *View, k *fsmpb.Key, after proto.Message) {
 	}
 	if f, offered := o.files[id]; offered {
 		require.Nil(o.t, d, "the cluster pays for offered key %x", id)
-		if k.GetHolder() != nil || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || k.GetRetiredReason() == RetiredExported {
+		inUse := k.GetHolder() != nil || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
+		if inUse || k.GetRetiredReason() == RetiredExported {
 			require.True(o.t, o.isPaidRightly(f), "offered key %x is %v by %v, without its deposit", id, k.GetState(), after)
 		}
 	}
@@ -172,7 +176,10 @@ func (o *owners) keys(fits func(*fsmpb.Key) bool) []*fsmpb.Key {
 // key draws a key that has a pool, rarely a generated one.
 func (o *owners) key() []byte {
 	list := [][]byte{}
-	for _, k := range o.keys(func(k *fsmpb.Key) bool { return !IsUnplaced(k) && (!isGenerated(k) || k.GetIndex()%4 == 0) }) {
+	isCandidate := func(k *fsmpb.Key) bool {
+		return !IsUnplaced(k) && (!isGenerated(k) || k.GetIndex()%4 == 0)
+	}
+	for _, k := range o.keys(isCandidate) {
 		list = append(list, k.GetPubkey())
 	}
 	return rapid.SampledFrom(append(list, pubkey(1<<20))).Draw(o.t, "key")
@@ -504,7 +511,8 @@ func (o *owners) topUp() {
 // bring imports a new key, or one that was exported.
 func (o *owners) bring() {
 	key := pubkey(1<<21 + uint64(o.number(3, "imported")))
-	if exported := o.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported }); len(exported) > 0 {
+	exported := o.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported })
+	if len(exported) > 0 {
 		key = exported[0].GetPubkey()
 	}
 	o.importKey(key)

@@ -68,9 +68,11 @@ func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, o
 	own := w.blockOf(w.key(was.GetPubkey()))
 	blockedAlike := own == block || own == fsmpb.Pause_BLOCK_EXPORTED || own == fsmpb.Pause_BLOCK_RETIRED
 	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
-	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && saved.GetProof() != nil && saved.GetFence() == was.GetFence()
+	sameConfirmation := saved.GetProof() != nil && saved.GetFence() == was.GetFence()
+	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && sameConfirmation
 	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about them.
-	adoptedByOtherCluster := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && old.meta.GetClusterId() != w.meta.GetClusterId()
+	otherCluster := old.meta.GetClusterId() != w.meta.GetClusterId()
+	adoptedByOtherCluster := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && otherCluster
 	return !blockedAlike && !onlyWaits && !adoptedByOtherCluster
 }
 

@@ -119,7 +119,11 @@ func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removi
 		return false, true
 	}
 	for row := range certificatesInCluster(w.txn, indexCertificatesByCluster, at.GetProvider(), at.GetCluster()) {
-		if !row.GetRemoved() && w.clouds().cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace() == namespace {
+		if row.GetRemoved() {
+			continue
+		}
+		cloud := w.clouds().cloud(row.GetProject(), row.GetCloud()).GetCloud()
+		if cloud.GetNamespace() == namespace {
 			removing = removing || row.GetRemoving()
 			used = used || !row.GetRemoving()
 		}

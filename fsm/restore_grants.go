@@ -22,7 +22,8 @@ func (n *planIntersection) withhold(what string) { n.withheld = append(n.withhel
 
 // grantsNothing is also true for a plan with more quotas than a cloud can have.
 func (n *planIntersection) grantsNothing() bool {
-	return len(n.plan.GetReferences()) == 0 || len(n.plan.GetSettings().GetUsers()) == 0 || len(n.plan.GetQuotas()) > MaxCloudParts
+	empty := len(n.plan.GetReferences()) == 0 || len(n.plan.GetSettings().GetUsers()) == 0
+	return empty || len(n.plan.GetQuotas()) > MaxCloudParts
 }
 
 func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
@@ -40,7 +41,8 @@ func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
 	s.Groups = intersection(s.GetGroups(), other.GetGroups())
 	n.addQuotas(was.GetQuotas())
 	n.keepRunningSettings(other)
-	if lifetime := other.GetExpirationSeconds(); lifetime != 0 && lifetime < cmp.Or(s.GetExpirationSeconds(), lifetime+1) {
+	lifetime := other.GetExpirationSeconds()
+	if lifetime != 0 && lifetime < cmp.Or(s.GetExpirationSeconds(), lifetime+1) {
 		s.ExpirationSeconds = lifetime
 		n.withhold("expiration")
 	}
@@ -149,7 +151,10 @@ func (n *planIntersection) addQuotas(others []*fsmpb.ClusterQuota) {
 		}
 		n.withhold("quota " + other.GetMetadata().GetName())
 		added := proto.CloneOf(other)
-		for has(func(q *fsmpb.ClusterQuota) bool { return q.GetMetadata().GetName() == added.GetMetadata().GetName() }) {
+		hasSameName := func(q *fsmpb.ClusterQuota) bool {
+			return q.GetMetadata().GetName() == added.GetMetadata().GetName()
+		}
+		for has(hasSameName) {
 			added.Metadata.Name += "+"
 		}
 		n.plan.Quotas = append(n.plan.Quotas, added)
@@ -164,8 +169,10 @@ func (n *planIntersection) keepRunningSettings(other *fsmpb.CloudSettings) {
 	labels := make(map[string]string)
 	maps.Copy(labels, other.GetLabels())
 	ascending := []string{"privileged", "", "baseline", "restricted"}
-	if saved := s.GetLabels()[enforce]; saved != "" && slices.Index(ascending, saved) > slices.Index(ascending, labels[enforce]) {
-		labels[enforce] = saved
+	savedLevel := s.GetLabels()[enforce]
+	savedIsStricter := slices.Index(ascending, savedLevel) > slices.Index(ascending, labels[enforce])
+	if savedLevel != "" && savedIsStricter {
+		labels[enforce] = savedLevel
 	}
 	keep := func(kind string, saved *map[string]string, running map[string]string) {
 		if maps.Equal(*saved, running) {

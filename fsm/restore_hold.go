@@ -85,7 +85,9 @@ func (w restoreTxn) holdDoubtfulPayments(backup *View, old *entryTxn) {
 	w.holdFor(heldForOrders, poolsWithOrders(backup))
 	w.holdFor("the restore gave released keys back to pod %s", w.revertedReleases(backup, old))
 	w.holdFor(heldForImports, keyNames(w.revertedImports(backup, old)))
-	for _, reason := range slices.Concat(old.meta.GetRestore().GetHoldReasons(), backup.Meta().GetRestore().GetHoldReasons()) {
+	discardedReasons := old.meta.GetRestore().GetHoldReasons()
+	backupReasons := backup.Meta().GetRestore().GetHoldReasons()
+	for _, reason := range slices.Concat(discardedReasons, backupReasons) {
 		w.holdPayments(reason)
 	}
 }
@@ -134,7 +136,8 @@ func paysOtherwise(s, was *fsmpb.PoolSettings) bool {
 	namespaceAdded := slices.ContainsFunc(s.GetNamespaces(), func(namespace string) bool {
 		return !AllowsNamespace(&fsmpb.Pool{Settings: was}, namespace)
 	})
-	return limitRaised || sizeRaised || sharingEnded || namespaceAdded || !proto.Equal(paymentSettings(s), paymentSettings(was))
+	allowsMore := limitRaised || sizeRaised || sharingEnded || namespaceAdded
+	return allowsMore || !proto.Equal(paymentSettings(s), paymentSettings(was))
 }
 
 // paymentSettings clears the limits, and the settings that cannot affect a payment. A setting that
@@ -163,7 +166,8 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 			was := old.key(pubkey)
 			if was.GetRetiredReason() != "" {
 				// An operator can undo such a block, but no exit.
-				return old.restores().blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED && !proto.Equal(old.allocation(pod).GetPod(), pod)
+				blocked := old.restores().blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED
+				return blocked && !proto.Equal(old.allocation(pod).GetPod(), pod)
 			}
 			adoptedByOtherCluster := !sameCluster && IsQuarantinedSinceImport(was)
 			return was != nil && !adoptedByOtherCluster && !proto.Equal(was.GetHolder(), pod)

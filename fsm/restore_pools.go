@@ -74,7 +74,8 @@ func (w restoreTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 			w.pools().addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
 		}
 	}
-	if k := copyKey(w.key(was.GetPubkey())); k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
+	k := copyKey(w.key(was.GetPubkey()))
+	if k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
 		k.Adopted = was.GetAdopted()
 		w.keys().retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
 	}

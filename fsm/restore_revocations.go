@@ -151,7 +151,8 @@ func keepCommon(list, other protoreflect.List) {
 // takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer in a namespace that the pool no
 // longer allows. A pod that none of the states had released keeps its keys, as it did when its namespace was removed.
 func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
-	for _, a := range collectRows(rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)) {
+	allocations := rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)
+	for _, a := range collectRows(allocations) {
 		pod := a.GetPod()
 		released := slices.ContainsFunc(states, func(v *View) bool {
 			was := v.Allocation(pod.GetNamespace(), pod.GetName())
@@ -170,7 +171,8 @@ func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 
 // FeeRecipientReverted reports whether a disputed pool has another fee recipient than it had before the restore.
 func FeeRecipientReverted(p *fsmpb.Pool) bool {
-	return p.GetDisputed() != nil && !bytes.Equal(p.GetDisputed().GetDiscarded().GetFeeRecipient(), p.GetSettings().GetFeeRecipient())
+	discarded := p.GetDisputed().GetDiscarded().GetFeeRecipient()
+	return p.GetDisputed() != nil && !bytes.Equal(discarded, p.GetSettings().GetFeeRecipient())
 }
 
 // WithdrawalAddressReverted is [FeeRecipientReverted] for the withdrawal address.

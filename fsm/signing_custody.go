@@ -61,12 +61,16 @@ const maxRemotePods = 100_000
 
 // rememberRemote records that a pod has used the remote signer, so that it gets no keystores even after its allocation has ended.
 func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
-	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) || rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) {
+		return
+	}
+	if rowByID[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
 	w.meta.NextRemotePod++
 	mustInsert(w.txn, tableRemotePods, &fsmpb.RemotePod{Seq: w.meta.GetNextRemotePod(), Pod: a.GetPod()})
-	if oldest := lowestRow[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder); w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
+	oldest := lowestRow[*fsmpb.RemotePod](w.txn, tableRemotePods, indexOrder)
+	if w.meta.GetNextRemotePod()-oldest.GetSeq() >= maxRemotePods {
 		mustDelete(w.txn, tableRemotePods, oldest)
 	}
 }
@@ -108,7 +112,8 @@ func (w signingTxn) beginCustody(k *fsmpb.Key, remote bool) {
 // neverSigned reports whether a key is certain never to have signed. It applies to keys without a signing history. The
 // cluster must have derived and paid for the key after the last restore, and the key must never have had a holder.
 func neverSigned(m *fsmpb.Meta, k *fsmpb.Key) bool {
-	return k.GetFence() == 0 && !IsImportedOrAdopted(k) && !k.GetRestored() && k.GetIndex() >= m.GetRestore().GetNextIndex()
+	derivedSinceRestore := !k.GetRestored() && k.GetIndex() >= m.GetRestore().GetNextIndex()
+	return k.GetFence() == 0 && !IsImportedOrAdopted(k) && derivedSinceRestore
 }
 
 // remoteProof returns the proof of termination for a pod of the remote signer. The pod never had the secret keys, and the

@@ -261,7 +261,8 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 func (c *invariantChecker) checkAssumedSources() {
 	for h := range rowsFrom[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
 		last := h.GetAttestation()
-		if assumed := h.GetAssumedSource(); assumed > 0 && (assumed <= last.GetSource() || assumed >= last.GetTarget()) {
+		assumed := h.GetAssumedSource()
+		if assumed > 0 && (assumed <= last.GetSource() || assumed >= last.GetTarget()) {
 			c.failf("key %x has the assumed source %d beside the attestation %v", h.GetPubkey(), assumed, last)
 		}
 		k := c.view.Key(h.GetPubkey())

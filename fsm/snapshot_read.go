@@ -139,9 +139,12 @@ func isWellFormedOther(row any) bool {
 	case *fsmpb.SigningHistory:
 		return len(r.GetPubkey()) == PubkeyLength
 	case *fsmpb.Object:
-		return checkObject(r) == nil && (r.GetCloud() == nil || isKnownState(fsmpb.CloudState_name, int32(r.GetCloud().GetState())))
+		cloud := r.GetCloud()
+		validState := cloud == nil || isKnownState(fsmpb.CloudState_name, int32(cloud.GetState()))
+		return checkObject(r) == nil && validState
 	case *fsmpb.Certificate:
-		return r.GetProject() != "" && r.GetCloud() != "" && r.GetReference() != "" && isKnownState(fsmpb.CertificateState_name, int32(r.GetState()))
+		named := r.GetProject() != "" && r.GetCloud() != "" && r.GetReference() != ""
+		return named && isKnownState(fsmpb.CertificateState_name, int32(r.GetState()))
 	}
 	return true
 }

@@ -27,8 +27,10 @@ const (
 )
 
 func isPodToken(t *fsmpb.Token, level uint32) bool {
-	return podsHaveTokens.holdsAt(level) && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
-		t.GetPod() != "" && len(t.GetPod()) <= maxName && t.GetMaxKeys() > 0
+	oneNamespace := len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0
+	validPod := t.GetPod() != "" && len(t.GetPod()) <= maxName
+	return podsHaveTokens.holdsAt(level) && t.GetRole() == "pod" &&
+		oneNamespace && validPod && t.GetMaxKeys() > 0
 }
 
 // tokenRoles lists the roles that an access token can have, apart from "user" and "pod".
@@ -282,7 +284,8 @@ func IsTokenOf(t *fsmpb.Token, project, cloud string) bool {
 }
 
 func isUserToken(t *fsmpb.Token, level uint32) bool {
-	return cloudUsersHaveTokens.holdsAt(level) && t.GetRole() == roleUser && len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
+	oneProject := len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
+	return cloudUsersHaveTokens.holdsAt(level) && t.GetRole() == roleUser && oneProject
 }
 
 func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {

@@ -35,7 +35,8 @@ func TestWatchPodFiresOnGrant(t *testing.T) {
 		r.generate(1)
 		require.True(t, <-granted)
 
-		for changes = r.View().WatchPod("ns", "a"); r.View().Allocation("ns", "a") == nil; changes = r.View().WatchPod("ns", "a") {
+		watchPod := func() Changes { return r.View().WatchPod("ns", "a") }
+		for changes = watchPod(); r.View().Allocation("ns", "a") == nil; changes = watchPod() {
 			go func() { granted <- changes.Wait(t.Context().Done()) }()
 			synctest.Wait()
 			r.pay()

@@ -169,7 +169,10 @@ func (w *world) checkChain() {
 // runElsewhere starts a key outside, and lets the cluster notice that.
 func (w *world) runElsewhere() {
 	key := pick(w, w.keys(w.isInService)).GetPubkey()
-	if key != nil && !w.runs(key, outsider) && w.accepts(&fsmpb.ObserveActivity{Epoch: 1 << 20, Active: w.r.finding(key)}) {
+	if key == nil || w.runs(key, outsider) {
+		return
+	}
+	if w.accepts(&fsmpb.ObserveActivity{Epoch: 1 << 20, Active: w.r.finding(key)}) {
 		w.startOutside(key)
 		w.outside[string(key)] = arriving
 	}

@@ -215,7 +215,8 @@ func (w *world) signDeposits() {
 		before := w.view()
 		s := signedFor(before, 0, key)
 		s.Attempt = w.newAttempt(w.account().GetNextNonce(), 1)
-		if !w.accepts(&fsmpb.SignDeposits{ChainId: 1, Account: w.account().GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}}) {
+		deposits := []*fsmpb.SignedDeposit{s}
+		if !w.accepts(&fsmpb.SignDeposits{ChainId: 1, Account: w.account().GetAddress(), Deposits: deposits}) {
 			continue
 		}
 		k := before.Key(key)

@@ -33,7 +33,8 @@ func valueText(value any) string {
 	case bool:
 		return strconv.FormatBool(v)
 	case string:
-		if v == "" || strings.ContainsFunc(v, func(r rune) bool { return r <= ' ' || r == '"' || r == '\\' || r > '~' }) {
+		needsQuotes := func(r rune) bool { return r <= ' ' || r == '"' || r == '\\' || r > '~' }
+		if v == "" || strings.ContainsFunc(v, needsQuotes) {
 			return strconv.QuoteToASCII(v)
 		}
 		return v

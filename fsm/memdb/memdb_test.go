@@ -317,7 +317,8 @@ func TestReadersBesideAWriter(t *testing.T) {
 	for i := range 300 {
 		txn := db.Txn(true)
 		for j := range 5 {
-			if err := txn.Insert("words", &word{id: string(rune('a'+i%50)) + string(rune('a'+j)), rank: "1"}); err != nil {
+			id := string(rune('a'+i%50)) + string(rune('a'+j))
+			if err := txn.Insert("words", &word{id: id, rank: "1"}); err != nil {
 				t.Error(err)
 			}
 		}

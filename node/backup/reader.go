@@ -164,7 +164,9 @@ func (r *Reader) end(trailer []byte) error {
 	if err := json.Unmarshal(trailer, &r.trailer); err != nil {
 		return fmt.Errorf("%w: trailer: %w", ErrDamaged, err)
 	}
-	if r.trailer.Bytes != r.n || !bytes.Equal(r.trailer.SHA256, r.sum.Sum(nil)) || !bytes.Equal(r.trailer.ManifestSHA256, r.manifestSum[:]) {
+	sameContent := r.trailer.Bytes == r.n && bytes.Equal(r.trailer.SHA256, r.sum.Sum(nil))
+	sameManifest := bytes.Equal(r.trailer.ManifestSHA256, r.manifestSum[:])
+	if !sameContent || !sameManifest {
 		return fmt.Errorf("%w: trailer does not match the content", ErrDamaged)
 	}
 	var more [1]byte

@@ -113,7 +113,8 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 			ErrNotMember, leaf.Subject, leaf.Issuer, err)
 	}
 	addresses := g.addresses()
-	if !slices.ContainsFunc(addresses, func(a string) bool { return validFor(leaf, a) == nil }) && !g.isAllowedHost(leaf) {
+	isCertified := func(address string) bool { return validFor(leaf, address) == nil }
+	if !slices.ContainsFunc(addresses, isCertified) && !g.isAllowedHost(leaf) {
 		return fmt.Errorf("%w: certificate of %s is for %s, members are at %s",
 			ErrNotMember, leaf.Subject, strings.Join(certificateHosts(leaf), ", "), strings.Join(addresses, ", "))
 	}

@@ -37,7 +37,8 @@ type sameServer struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
 func (t sameServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	if redirect := r.Response; redirect == nil || (redirect.Request != nil && staysAtServer(redirect.Request.URL, r.URL)) {
+	redirect := r.Response
+	if redirect == nil || (redirect.Request != nil && staysAtServer(redirect.Request.URL, r.URL)) {
 		return t.next.RoundTrip(r)
 	}
 	if r.Body != nil {

@@ -47,7 +47,8 @@ func readMark(folder string) (m mark, err error) {
 		return m, err
 	}
 	at := len(b) - sumBytes
-	if len(b) != markBytes || [8]byte(b) != markMagic || binary.BigEndian.Uint32(b[at:]) != crc32.Checksum(b[:at], castagnoli) {
+	hasForm := len(b) == markBytes && [8]byte(b) == markMagic
+	if !hasForm || binary.BigEndian.Uint32(b[at:]) != crc32.Checksum(b[:at], castagnoli) {
 		return m, fmt.Errorf("%w: %s does not match its checksum", ErrDamaged, path)
 	}
 	for i, v := range []*uint64{&m.last, &m.lastTerm, &m.term, &m.voteTerm} {

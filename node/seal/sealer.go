@@ -147,7 +147,8 @@ func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 		return s.ring, nil
 	case s.failure != nil && bytes.Equal(record, s.tried):
 		return nil, fmt.Errorf("%w: %w", node.ErrSealed, s.failure)
-	case s.ring != nil && s.ring.clusterID == view.Meta().GetClusterId() && s.restores == view.Meta().GetRestore().GetNumber():
+	case s.ring != nil && s.ring.clusterID == view.Meta().GetClusterId() &&
+		s.restores == view.Meta().GetRestore().GetNumber():
 		if !s.ring.hasAllDataKeys(view.Meta().GetSeal()) {
 			return nil, errChanged
 		}

@@ -57,7 +57,8 @@ func writeValues(path string, values Values) (err error) {
 	}
 	defer func() { err = errors.Join(err, catchPanic(path, db.Close)) }()
 	for name, value := range values {
-		if err := catchPanic(path, func() error { return db.Set([]byte(name), raftlog.AddChecksum([]byte(name), value)) }); err != nil {
+		set := func() error { return db.Set([]byte(name), raftlog.AddChecksum([]byte(name), value)) }
+		if err := catchPanic(path, set); err != nil {
 			return err
 		}
 	}

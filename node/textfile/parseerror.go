@@ -55,7 +55,8 @@ func JSONError(err error, text []byte) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !strings.HasPrefix(syntax.Error(), "unexpected end") {
 		return fmt.Errorf("invalid JSON: unexpected character%s", position(text, syntax.Offset))
 	} else if ok || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return fmt.Errorf("unexpected end of JSON%s: the text is empty or incomplete", Line(text, len(bytes.TrimRight(text, " \t\r\n"))-1))
+		last := len(bytes.TrimRight(text, " \t\r\n")) - 1
+		return fmt.Errorf("unexpected end of JSON%s: the text is empty or incomplete", Line(text, last))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		// Keep only the first word of Value. For a number, the rest contains the digits, which must not be shown.

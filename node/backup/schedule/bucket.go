@@ -64,7 +64,9 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	secure := true
 	if cfg.Endpoint != "" {
 		u, err := url.Parse(cfg.Endpoint)
-		if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil || !outside.IsConfidential(u) {
+		onlyHost := err == nil && u.Host != "" &&
+			strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.User == nil
+		if !onlyHost || !outside.IsConfidential(u) {
 			return nil, fmt.Errorf("endpoint of the bucket: %w", errEndpoint)
 		}
 		endpoint = u.Host
@@ -111,7 +113,8 @@ func (c *BucketConfig) credentials() *credentials.Credentials {
 	if c.CredentialsFile != "" {
 		return credentials.New(&fileCredentials{path: c.CredentialsFile, profile: c.Profile})
 	}
-	if v, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil); err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
+	env, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil)
+	if err == nil && env.AccessKeyID != "" && env.SecretAccessKey != "" {
 		return credentials.NewEnvAWS()
 	}
 	client := &http.Client{Transport: outside.SameServer(nil), Timeout: 10 * time.Second}

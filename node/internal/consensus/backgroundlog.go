@@ -41,7 +41,8 @@ func (b *backgroundLog) StoreLogs(logs []*raft.Log) error {
 	if err := b.awaitAll(); err != nil {
 		return err
 	}
-	if len(logs) == 0 || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) || !b.needsFollowers() {
+	isNoCommand := func(l *raft.Log) bool { return l.Type != raft.LogCommand }
+	if len(logs) == 0 || slices.ContainsFunc(logs, isNoCommand) || !b.needsFollowers() {
 		return b.LogStore.StoreLogs(logs)
 	}
 	w := &backgroundWrite{first: logs[0].Index, done: make(chan struct{})}
@@ -94,6 +95,8 @@ func (r *Raft) newBackgroundLog() *backgroundLog {
 // needsFollowers reports whether this node leads and is not the only voter. It runs in Raft's main loop, so neither the
 // configuration nor the leadership can change during the call.
 func (r *Raft) needsFollowers() bool {
-	return r.started.Load() && r.State() == raft.Leader &&
-		slices.ContainsFunc(r.Servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != r.cfg.ID })
+	isOtherVoter := func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != r.cfg.ID
+	}
+	return r.started.Load() && r.State() == raft.Leader && slices.ContainsFunc(r.Servers(), isOtherVoter)
 }

@@ -44,7 +44,8 @@ func TestTrapPipelineThatBlocks(t *testing.T) {
 				ended := make(chan error, 1)
 				go func() { // like Raft after its reader has returned
 					for {
-						if _, err := p.AppendEntries(&raft.AppendEntriesRequest{RPCHeader: stranger()}, &raft.AppendEntriesResponse{}); err != nil {
+						request := &raft.AppendEntriesRequest{RPCHeader: stranger()}
+						if _, err := p.AppendEntries(request, &raft.AppendEntriesResponse{}); err != nil {
 							ended <- err
 							return
 						}

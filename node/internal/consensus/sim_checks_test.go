@@ -163,7 +163,8 @@ func (c *conditions) healthyMajorities() (majorities [][]int) {
 		members := g.of([]int{0, 1, 2, 3, 4})
 		unhealthy := func(i int) bool { return !c.isHealthy(i, members) }
 		canLead := func(i int) bool { return !c.machines[i].sealed && c.leaderLoad.paused == 0 }
-		if len(members) > c.size/2 && !slices.ContainsFunc(members, unhealthy) && slices.ContainsFunc(members, canLead) {
+		allHealthy := !slices.ContainsFunc(members, unhealthy)
+		if len(members) > c.size/2 && allHealthy && slices.ContainsFunc(members, canLead) {
 			majorities = append(majorities, members)
 		}
 	}

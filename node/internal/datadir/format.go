@@ -119,7 +119,8 @@ func (f *Folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(er
 	}
 	if format < dataFormat {
 		failpoint.Reach(PointStableUncounted)
-		if err := atomicfile.Write(filepath.Join(f.path, formatFile), []byte(strconv.Itoa(dataFormat)+"\n")); err != nil {
+		content := []byte(strconv.Itoa(dataFormat) + "\n")
+		if err := atomicfile.Write(filepath.Join(f.path, formatFile), content); err != nil {
 			return nil, fmt.Errorf("format of the data folder: %w", err)
 		}
 		failpoint.Reach(PointStableCounts)

@@ -269,7 +269,8 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 		}
 		from := filepath.Join(folder, e.Name())
 		to := filepath.Join(data, damagedPrefix+e.Name())
-		if _, inPlace, err := readSnapshotMeta(from, raft.SnapshotMeta{ID: e.Name()}); !inPlace || !errors.Is(err, ErrDamaged) {
+		_, inPlace, metaErr := readSnapshotMeta(from, raft.SnapshotMeta{ID: e.Name()})
+		if !inPlace || !errors.Is(metaErr, ErrDamaged) {
 			continue
 		}
 		if err := os.Rename(from, to); err != nil {

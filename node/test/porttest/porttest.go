@@ -55,7 +55,8 @@ func bind(tb testing.TB, address netip.AddrPort) (netip.AddrPort, error) {
 	} else {
 		defer release()
 	}
-	if err := unix.Bind(socket, &unix.SockaddrInet4{Addr: address.Addr().As4(), Port: int(address.Port())}); err != nil {
+	local := &unix.SockaddrInet4{Addr: address.Addr().As4(), Port: int(address.Port())}
+	if err := unix.Bind(socket, local); err != nil {
 		return netip.AddrPort{}, err
 	}
 	// A listener may share the port if both sockets have this option. Go sets it on all listeners.
