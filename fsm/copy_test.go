@@ -80,7 +80,7 @@ var copyCases = map[string]copyCase{
 // notCopies has the functions that [copiesByHand] finds although they start a new message, of
 // which the other fields are meant to be empty.
 var notCopies = []string{
-	"WantedSettings", "choiceOf", "continueRow", "extendedAllocation", "removeRow",
+	"WantedSettings", "choiceOf", "extendedAllocation", "removeRow", "rowToUpdate",
 }
 
 func copying[T any, M interface {
