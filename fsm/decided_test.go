@@ -29,7 +29,8 @@ var (
 // During an upgrade, nodes of two versions apply the same log, so the effect of an entry may change only with
 // the feature level. Each file has command sequences and their results at one feature level. It may be rewritten
 // only for a level that is not released:
-// go test ./fsm -run TestDecidedAsEver -decided testdata/decided-2.gob.gz -decide 60.
+//
+//	go test ./fsm -run TestDecidedAsEver -decided testdata/decided-2.gob.gz -decide 60
 func TestDecidedAsEver(t *testing.T) {
 	t.Parallel()
 	files := []string{*decidedFile}

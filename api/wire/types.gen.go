@@ -1809,7 +1809,9 @@ type Allocation struct {
 	// SlashingProtection Data for a slashing protection file (EIP-3076). Its low watermark is the later one
 	// of `slot` and the present slot by the caller's clock.
 	SlashingProtection SlashingProtection `json:"slashingProtection,omitempty,omitzero"`
-	State              AllocationState    `json:"state"`
+
+	// State `resting` means that the keys are quarantined.
+	State AllocationState `json:"state"`
 }
 
 // AllocationRequest Only a pod can omit its name and UID.
@@ -1846,7 +1848,7 @@ type AllocationRequest struct {
 	SlashingProtection bool `json:"slashingProtection,omitempty,omitzero"`
 }
 
-// AllocationState defines model for AllocationState.
+// AllocationState `resting` means that the keys are quarantined.
 type AllocationState string
 
 // AppCluster defines model for AppCluster.
@@ -2604,8 +2606,10 @@ type Deposit struct {
 	Pubkey string `json:"pubkey"`
 
 	// Signature Signature of the deposit message by the key.
-	Signature string       `json:"signature,omitempty,omitzero"`
-	State     DepositState `json:"state"`
+	Signature string `json:"signature,omitempty,omitzero"`
+
+	// State `mined` means included in a block, and `final` that the block is finalized.
+	State DepositState `json:"state"`
 
 	// TxHash Hash of the included transaction, else of the last attempt.
 	TxHash                string `json:"txHash,omitempty,omitzero"`
@@ -2697,7 +2701,7 @@ type DepositPage struct {
 	Waiting Reason `json:"waiting,omitempty,omitzero"`
 }
 
-// DepositState defines model for DepositState.
+// DepositState `mined` means included in a block, and `final` that the block is finalized.
 type DepositState string
 
 // DiskState The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
@@ -3246,8 +3250,10 @@ type Key struct {
 	RetiredReason string `json:"retiredReason,omitempty,omitzero"`
 
 	// Returned The key was retired, and imported again.
-	Returned bool     `json:"returned,omitempty,omitzero"`
-	State    KeyState `json:"state"`
+	Returned bool `json:"returned,omitempty,omitzero"`
+
+	// State `resting` means that the key is quarantined.
+	State KeyState `json:"state"`
 
 	// Uses What the key may be used for now, by its holder or else by a pod that would get it. Only
 	// the answer for a single key has it. The export is one with `force`.
@@ -3387,7 +3393,7 @@ type KeyPage struct {
 	NextCursor string `json:"nextCursor,omitempty,omitzero"`
 }
 
-// KeyState defines model for KeyState.
+// KeyState `resting` means that the key is quarantined.
 type KeyState string
 
 // KeyUse defines model for KeyUse.
@@ -4637,7 +4643,7 @@ type RestoreMissing struct {
 	KeysActive bool `json:"keysActive,omitempty,omitzero"`
 }
 
-// RestoreWord defines model for RestoreWord.
+// RestoreWord An operator's confirmation of a restore.
 type RestoreWord struct {
 	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
 	// `holdReasons` holds payments in any case. If the restore is already confirmed and payments are

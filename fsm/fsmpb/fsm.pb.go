@@ -177,8 +177,9 @@ const (
 	KeyState_KEY_STATE_DEPOSITING  KeyState = 2
 	KeyState_KEY_STATE_FREE        KeyState = 3
 	KeyState_KEY_STATE_HELD        KeyState = 4
-	KeyState_KEY_STATE_RESTING     KeyState = 5
-	KeyState_KEY_STATE_RETIRED     KeyState = 6
+	// The key is in quarantine, because its last holder may still sign.
+	KeyState_KEY_STATE_RESTING KeyState = 5
+	KeyState_KEY_STATE_RETIRED KeyState = 6
 	// The key's deposit data has left the cluster, and another party pays for it.
 	KeyState_KEY_STATE_OFFERED KeyState = 7
 	// All pods of the key's pool may sign with it through the remote signer.
@@ -298,7 +299,8 @@ type AllocationState int32
 const (
 	AllocationState_ALLOCATION_STATE_UNSPECIFIED AllocationState = 0
 	AllocationState_ALLOCATION_STATE_HELD        AllocationState = 1
-	AllocationState_ALLOCATION_STATE_RESTING     AllocationState = 2
+	// The keys are in quarantine.
+	AllocationState_ALLOCATION_STATE_RESTING AllocationState = 2
 )
 
 // Enum value maps for AllocationState.
@@ -349,8 +351,9 @@ const (
 	DepositState_DEPOSIT_STATE_PLANNED     DepositState = 1
 	DepositState_DEPOSIT_STATE_SIGNED      DepositState = 2
 	DepositState_DEPOSIT_STATE_SENT        DepositState = 3
-	DepositState_DEPOSIT_STATE_MINED       DepositState = 4
-	DepositState_DEPOSIT_STATE_FINAL       DepositState = 5
+	// The transaction is included in a block that is not finalized yet.
+	DepositState_DEPOSIT_STATE_MINED DepositState = 4
+	DepositState_DEPOSIT_STATE_FINAL DepositState = 5
 )
 
 // Enum value maps for DepositState.
@@ -6084,7 +6087,8 @@ type StopAccount struct {
 	ChainId uint64                 `protobuf:"varint,1,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
 	Account []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	Stop    *Stop                  `protobuf:"bytes,3,opt,name=stop,proto3" json:"stop,omitempty"`
-	// The name of a fork that the chain runs and the leader does not know. If it is set, stop is ignored.
+	// The name of a fork that the chain runs and the leader does not know. If it is set, stop is
+	// ignored.
 	UnknownFork   string `protobuf:"bytes,4,opt,name=unknown_fork,json=unknownFork,proto3" json:"unknown_fork,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10046,8 +10050,8 @@ type Restore struct {
 	ExplainedNonces uint64 `protobuf:"varint,25,opt,name=explained_nonces,json=explainedNonces,proto3" json:"explained_nonces,omitempty"`
 	// The first of the keys whose import the restore has undone.
 	FirstDiscardedImports [][]byte `protobuf:"bytes,26,rep,name=first_discarded_imports,json=firstDiscardedImports,proto3" json:"first_discarded_imports,omitempty"`
-	// Why all new payments wait for a ResumeDeposits. The list is empty if they do not, as always below
-	// HoldLevel.
+	// Why all new payments wait for a ResumeDeposits. The list is empty if they do not, as always
+	// below HoldLevel.
 	HoldReasons []string `protobuf:"bytes,27,rep,name=hold_reasons,json=holdReasons,proto3" json:"hold_reasons,omitempty"`
 	// The IDs of the key-encryption keys whose removal the restore has undone. An UpdateKeyring that
 	// removes or adds one takes it off the list.
@@ -14878,7 +14882,8 @@ type LogicalCloud struct {
 	DefaultRequests map[string]string `protobuf:"bytes,12,rep,name=default_requests,json=defaultRequests,proto3" json:"default_requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	DefaultLimits   map[string]string `protobuf:"bytes,13,rep,name=default_limits,json=defaultLimits,proto3" json:"default_limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Annotations     map[string]string `protobuf:"bytes,14,rep,name=annotations,proto3" json:"annotations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// No removal of the cloud deletes its namespace. This is no part of the plan, so it holds at once.
+	// No removal of the cloud deletes its namespace. This is no part of the plan, so it holds at
+	// once.
 	KeepNamespace bool `protobuf:"varint,15,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
 	// A PutObject without this message keeps the identities of the users that stay.
 	Identities *Identities `protobuf:"bytes,16,opt,name=identities,proto3" json:"identities,omitempty"`
@@ -15425,7 +15430,8 @@ func (x *Identities) GetUsers() map[string]*Identity {
 	return nil
 }
 
-// Identity names a person at the OIDC provider by email or subject, or all members of a group there.
+// Identity names a person at the OIDC provider by email or subject, or all members of a group
+// there.
 type Identity struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Email   string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
